@@ -11,10 +11,10 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 lazy import asyncio
 
-from ._child import Child, Message, Ticket, fork_lock, may_wait, write_listeners
+from ._child import Child, Message, Ticket, fork_lock, may_wait, start_thread, write_listeners
 from ._errors import Closed, Error, InvalidArgument, Unavailable
 from ._flag import Flag, Stop, check_stop
-from ._link import Link
+from ._link import KEY_SETTINGS, Link
 
 # The keys are in a hash trie of dictionaries, which are never changed. An update copies one path
 # and shares the rest, so neither it nor a comparison of two views looks at the unchanged keys.
@@ -164,7 +164,11 @@ class _Follower:
         self._child: Child | None = None
         self._closed = Flag()
         write_listeners.add(self._note_write)
-        threading.Thread(target=self._run, name="conclave-cache", daemon=True).start()
+        try:
+            start_thread(threading.Thread(target=self._run, name="conclave-cache", daemon=True))
+        except BaseException:
+            self.close()
+            raise
 
     def close(self) -> None:
         write_listeners.discard(self._note_write)
@@ -199,8 +203,7 @@ class _Follower:
         if not any(one.startswith(key) if is_prefix else one == key for one in answer["changed"]):
             return
         is_same_store = all(
-            child.environment.get(name) == self.link._environment.get(name)
-            for name in ("CONCLAVE_ENDPOINTS", "CONCLAVE_NAMESPACE", "CONCLAVE_SETTINGS_FILE")
+            child.environment.get(name) == self.link._environment.get(name) for name in KEY_SETTINGS
         )
         if is_same_store and answer["revision"] > self.goal.revision:
             self.goal = _Goal(answer["revision"])

@@ -7,6 +7,7 @@ wherever it has interrupted them.
 
 import atexit
 import collections
+import errno
 import itertools
 import json
 import os
@@ -19,7 +20,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from ._errors import InvalidArgument, ProgramError
+from ._errors import InvalidArgument, ProgramError, Unavailable
 from ._flag import Flag, Stop
 from ._monitoring import LOG_THREAD_NAME, Listener, LogQueue
 from ._programs import HOW_TO_GET
@@ -31,6 +32,7 @@ _LINE_MAX_BYTES = 4 << 20
 _START_TIMEOUT_NS = 30 * 10**9
 _EXIT_TIMEOUT_S = 15.0
 _USAGE_STATUS = 123
+_SHORTAGES = (errno.EAGAIN, errno.EMFILE, errno.ENFILE, errno.ENOMEM)
 _SPARE_SUBPROCESSES = {"op": "guard_subprocesses", "off": True}
 _to_json = json.JSONEncoder(ensure_ascii=False).encode
 
@@ -60,6 +62,13 @@ def may_wait() -> bool:
     return not any(each._thread is thread and each.is_usable() for each in _children.copy())
 
 
+def start_thread(thread: threading.Thread) -> None:
+    try:
+        thread.start()
+    except RuntimeError as error:
+        raise Unavailable(f"cannot start the thread {thread.name}: {error}") from error
+
+
 def _now_ns() -> int:
     return time.clock_gettime_ns(time.CLOCK_BOOTTIME)
 
@@ -86,6 +95,7 @@ class Ticket:
         # For a member of a group: whether each shard is wanted, by its number, fence and key.
         self.shards: dict[tuple[int, int, str], bool] = {}
         self.on_change: Callable[[], None] = lambda: None  # also for the answer and the loss
+        self.before_loss: Callable[[], None] = lambda: None  # It kills the hold's subprocesses.
 
     def wait(self, stop: Stop | None = None) -> None:
         """Returns with an answer, which is an error if this thread cannot wait for the child's."""
@@ -103,6 +113,8 @@ class Ticket:
 
     def lose(self, message: str) -> None:
         self.loss = message
+        if not self.is_released:
+            self.before_loss()
         # Whoever wakes for one of the flags must find the other one set too.
         self.lost._is_set = self.over._is_set = True
         self.lost._set()
@@ -168,13 +180,26 @@ class Child:
         except BaseException as error:
             self._close_fds(*self._fds)
             if isinstance(error, OSError):
-                raise ProgramError(f"cannot start {self._program}: {error}") from error
+                kind = Unavailable if error.errno in _SHORTAGES else ProgramError
+                raise kind(f"cannot start {self._program}: {error}") from error
             raise
-        self.send(self.ticket(), {"op": "log"})
-        self.send(self.ticket(), {"op": "report_changes"})
-        self.send(self.ticket(), {"op": "guard_subprocesses"})
+        self._start_thread()
+
+    def _start_thread(self) -> None:
+        for op in "log", "report_changes", "guard_subprocesses":
+            self.send(self.ticket(), {"op": op})
         _children.add(self)
-        self._thread.start()
+        try:
+            start_thread(self._thread)
+        except Unavailable:
+            _children.discard(self)
+            self._close_pipes()
+            self._process.kill()
+            self._process.wait()
+            raise
+        except BaseException:  # After Ctrl-C, the thread runs and cleans up.
+            self.is_unused = True
+            raise
         _reap_at_end_of_worker()
 
     def _pipe(self) -> tuple[int, int]:
@@ -348,6 +373,7 @@ class Child:
         self._take_requests()
         for ticket in (*self._holds.values(), *self._unanswered.values()):
             if ticket.is_task:
+                ticket.before_loss()
                 self.release(ticket, *self.failure)
         if not self._ended:
             self._take_requests()
@@ -475,6 +501,8 @@ class Child:
                 ticket.on_state(message["state"])
             ticket.give_answer(message)
         elif event == "lost" and (ticket := self._holds.pop(message["of"], None)):
+            if message.get("terminating"):
+                ticket.before_loss = lambda: None  # The child gives them time to exit.
             self._lose(ticket, message["message"])
         elif event == "state" and (ticket := self._registrations.get(message["of"])):
             if ticket.on_state:

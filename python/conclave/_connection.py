@@ -114,6 +114,7 @@ class Connection(Transactions):
         label: str | None = None,
         heartbeat: float | None = None,
         stop: Stop | None = None,
+        leave_running: bool = False,
     ) -> Lock:
         """A fair lock, for `with`, `async with` or as a decorator. It is not reentrant.
 
@@ -122,9 +123,13 @@ class Connection(Transactions):
         label: what `conclave lock --list` shows about the holder.
         heartbeat: give the lock up if the holder does not call heartbeat() for this long.
         stop: give the wait up, and raise Stopped, once its is_set() is true.
+        leave_running: let subprocesses outlive the hold. By default, those that a thread has
+            started inside `with` are terminated if the hold is lost, before the next holder starts.
         """
         request = {"op": "lock", "name": name, "shared": shared, "label": label}
-        return Lock(self._link, f"the lock {name}", request, timeout, heartbeat, stop)
+        return Lock(
+            self._link, f"the lock {name}", request, timeout, heartbeat, stop, leave_running
+        )
 
     def locks(self, prefix: str = "") -> list[LockEntry]:
         """The holders and waiters of all locks whose names begin with `prefix`, in their order."""
@@ -160,6 +165,7 @@ class Connection(Transactions):
         heartbeat: float | None = None,
         id: str | None = None,
         stop: Stop | None = None,
+        leave_running: bool = False,
     ) -> Semaphore:
         """Admits holders whose weights add up to `limit` at most. It is used like a lock.
 
@@ -180,7 +186,8 @@ class Connection(Transactions):
             "transient": transient,
             "run": id,
         }
-        return Semaphore(self._link, f"a permit of {name}", request, timeout, heartbeat, stop)
+        subject = f"a permit of {name}"
+        return Semaphore(self._link, subject, request, timeout, heartbeat, stop, leave_running)
 
     def tasks(
         self,
@@ -191,6 +198,7 @@ class Connection(Transactions):
         retry_pause: float = 5,
         label: str | None = None,
         heartbeat: float | None = None,
+        leave_running: bool = False,
     ) -> TaskQueue:
         """A queue of tasks. If a worker dies, another one continues from its checkpoint.
 
@@ -200,6 +208,7 @@ class Connection(Transactions):
         retries: how often a task is tried again if it fails or its worker dies.
         retry_pause: the seconds before the first retry. The pause doubles with each attempt.
         heartbeat: count as dead if the task's heartbeat() is not called for this long.
+        leave_running: as for lock().
         """
         options = {
             "initial_limit": initial_limit,
@@ -207,7 +216,7 @@ class Connection(Transactions):
             "retry_pause_ms": milliseconds("retry_pause", retry_pause),
             "label": label,
         }
-        return TaskQueue(self._link, name, options, heartbeat)
+        return TaskQueue(self._link, name, options, heartbeat, leave_running)
 
     def shards(
         self,
@@ -377,7 +386,7 @@ class Connection(Transactions):
         self._link.set_endpoints(endpoints)
 
     async def set_endpoints_async(self, endpoints: str | Iterable[str]) -> None:
-        await asyncio.to_thread(self.set_endpoints, endpoints)
+        await self._link.set_endpoints_async(endpoints)
 
     def add_listener(self, listener: Listener) -> None:
         """Calls listener(state, message) on a thread of the package, in the order of the changes.
@@ -411,7 +420,10 @@ class Connection(Transactions):
 
     async def close_async(self) -> None:
         self._note_exception()
-        await asyncio.to_thread(self.close)
+        try:
+            await asyncio.to_thread(self.close)
+        except RuntimeError:  # No thread is left.
+            self.close()
 
     def __enter__(self) -> Connection:
         return self

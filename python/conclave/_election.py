@@ -61,15 +61,9 @@ class Terms:
     def __iter__(self) -> Iterator[Term]:
         with suppress(Closed):
             while True:
-                try:
-                    term = self._campaign.acquire()
-                except Lost:
-                    continue  # Somebody has deleted the waiting candidate's key.
-                try:
+                # Lost also comes if somebody has deleted the waiting candidate's key.
+                with suppress(Lost), self._campaign as term:
                     yield term
-                finally:
-                    with suppress(Lost):
-                        term.release()
 
     async def __aiter__(self) -> AsyncIterator[Term]:
         with suppress(Closed):
@@ -115,22 +109,29 @@ class Election(Viewer):
         timeout: float | None = None,
         heartbeat: float | None = None,
         stop: Stop | None = None,
+        leave_running: bool = False,
     ) -> Campaign:
         """For one term, used like a lock. Others see `value` as the leader, often an address."""
         request = {"op": "campaign", "name": self._name, "value": value}
         subject = f"the leadership of {self._name}"
-        return Campaign(self._link, subject, request, timeout, heartbeat, stop)
+        return Campaign(self._link, subject, request, timeout, heartbeat, stop, leave_running)
 
     def terms(
-        self, value: str, *, heartbeat: float | None = None, stop: Stop | None = None
+        self,
+        value: str,
+        *,
+        heartbeat: float | None = None,
+        stop: Stop | None = None,
+        leave_running: bool = False,
     ) -> Terms:
         """For `for` and `async for`: yields each term that this candidate wins.
 
         The loop's body must watch `term.over`. When the body ends, the candidate resigns and
         campaigns again. The loop ends when the connection is closed. Once `stop` is set, it raises
-        Stopped instead of campaigning.
+        Stopped instead of campaigning. For subprocesses, the body of `for` counts as a `with`.
         """
-        return Terms(self.campaign(value, heartbeat=heartbeat, stop=stop))
+        campaign = self.campaign(value, heartbeat=heartbeat, stop=stop, leave_running=leave_running)
+        return Terms(campaign)
 
     def leader(self) -> Leader | None:
         """The present leader, or None if nobody leads."""

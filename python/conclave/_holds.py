@@ -9,7 +9,8 @@ import threading
 import weakref
 from collections.abc import Callable, Coroutine, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from types import FrameType, TracebackType
+from contextvars import ContextVar
+from types import TracebackType
 from typing import Any, cast
 lazy import asyncio
 lazy import inspect
@@ -19,6 +20,7 @@ from ._errors import InvalidArgument, Lost, Timeout, is_stop
 from ._flag import Flag, Stop
 from ._keys import Transactions
 from ._link import Link, answer_of, milliseconds
+from ._subprocesses import guard_thread
 
 
 def encoded(value: str | bytes) -> str:
@@ -41,6 +43,7 @@ def _has_ended(owner: Any) -> bool:
 class Hold(Transactions):
     """A lock, a permit, a leadership or a task that this process has got. Any thread may use it."""
 
+    _request: Message  # that has asked for it
     _is_scoped = False
     _is_given_back = False
     _is_committed = False
@@ -191,6 +194,15 @@ class Hold(Transactions):
                     self._ticket.child.release(self._ticket)
             raise
 
+    def _guard_subprocesses(self) -> None:
+        # The tasks of asyncio share a thread, so their subprocesses cannot be told apart.
+        if isinstance(_caller(), threading.Thread) and not self._request.get("leave_running"):
+            guard_thread(self._ticket)
+
+    def _excludes(self, request: Message) -> bool:
+        """Whether another request for the same name is sure to wait for this hold."""
+        return True
+
     def _leave_block(self, error: BaseException | None) -> None:
         if error is not None:
             self._outcome = "paused" if is_stop(error) else None
@@ -241,6 +253,9 @@ class HeldLock(Hold):
         self.shared = True
         await self._ask_async({"op": "downgrade"}, "put")
 
+    def _excludes(self, request: Message) -> bool:
+        return not (self.shared and request["shared"])
+
 
 class Checkpointed(Hold):
     def save_checkpoint(self, value: str | bytes) -> None:
@@ -285,10 +300,13 @@ class Permit(Checkpointed):
         self._outcome = "paused"
         await self.release_async()
 
+    def _excludes(self, request: Message) -> bool:
+        return request["run"] is not None and request["run"] == self._request["run"]
 
-def _statement(frame: FrameType | None = None) -> object:
-    """Identifies a running function, by default the one that enters or leaves a block."""
-    frame = frame or sys._getframe(2)
+
+def _statement() -> object:
+    """Identifies the running function that enters or leaves a block."""
+    frame = sys._getframe(2)
     return id(frame), frame.f_code
 
 
@@ -322,12 +340,9 @@ class Block[H: Hold]:
         self.hold._earlier_error = sys.exc_info()[1]
         self.hold._leave_block(error)
 
-    def is_running(self) -> bool:
-        """Whether the caller is inside it. Another thread may resume a generator that is not."""
-        frame: FrameType | None = sys._getframe()
-        while frame and _statement(frame) != self.statement:
-            frame = frame.f_back
-        return bool(frame) and self.hold.held
+    def note_entry(self) -> None:
+        kept = [each for each in _entered.get() if (block := each()) and not block.is_left]
+        _entered.set((*kept, weakref.ref(self)))
 
     def leave(self, error: BaseException | None) -> None:
         self._end(error)
@@ -353,8 +368,9 @@ class Block[H: Hold]:
                 raise
 
 
-# By the link, the name of a lock or an election, and the thread or task.
-_entered: weakref.WeakValueDictionary[object, Block[Any]] = weakref.WeakValueDictionary()
+# A web framework may enter a request's block on a pooled thread, and then use that thread for other
+# requests. Those have other contexts, and so do not count as the block's owner.
+_entered: ContextVar[tuple[weakref.ref[Block[Any]], ...]] = ContextVar("entered", default=())
 
 
 def _caller() -> object:
@@ -382,6 +398,7 @@ class Contender[H: Hold]:
         timeout: float | None,
         heartbeat: float | None,
         stop: Stop | None,
+        leave_running: bool,
     ) -> None:
         self._link = link
         self._stop = stop
@@ -391,6 +408,8 @@ class Contender[H: Hold]:
             "timeout_ms": milliseconds("timeout", timeout),
             "heartbeat_ms": milliseconds("heartbeat", heartbeat),
         }
+        if leave_running:
+            self._request["leave_running"] = True
         self._blocks: list[Block[H]] = []
         self._acquired: dict[H, object] = {}  # by acquire(), with the thread or task
         self._refused: weakref.WeakSet[object] = weakref.WeakSet()  # whose last acquire() failed
@@ -410,47 +429,57 @@ class Contender[H: Hold]:
 
     def _get(self, stop: Stop | None = None, changes: Message | None = None) -> H:
         holds: list[H] = []
-        try:
-            self._link.call(*self._call_of(holds, stop, changes))
-        except Timeout:
-            self._check_not_nested(Timeout)
-            raise
+        with self._asking(changes) as request:
+            self._link.call(*self._call_of(holds, stop, request))
         return holds.pop()
 
     async def _get_async(self, stop: Stop | None = None, changes: Message | None = None) -> H:
         holds: list[H] = []
-        try:
-            await self._link.call_async(*self._call_of(holds, stop, changes))
-        except Timeout:
-            self._check_not_nested(Timeout)
-            raise
+        with self._asking(changes) as request:
+            await self._link.call_async(*self._call_of(holds, stop, request))
         return holds.pop()
 
     def _call_of(
-        self, holds: list[H], stop: Stop | None, changes: Message | None
+        self, holds: list[H], stop: Stop | None, request: Message
     ) -> tuple[Message, Callable[[Ticket], None], Stop | None]:
         def prepare(ticket: Ticket) -> None:
             holds.append(hold := self._hold_type(ticket, self._subject))
+            hold._request = request
             if isinstance(hold, HeldLock):
                 hold.shared = bool(request.get("shared"))
             elif request.get("run"):
                 hold._earlier_error = sys.exc_info()[1]
 
+        return request, prepare, self._stop if stop is None else stop
+
+    def _own_holds(self) -> list[Hold]:
+        """Those of the same name, whose blocks the calling thread or task has entered."""
+        holds = [b.hold for each in _entered.get() if (b := each()) and b.owner is _caller()]
+        holds = [hold for hold in holds if hold._ticket.subject == self._subject and hold.held]
+        return [hold for hold in holds if self._link.has_same_keys(hold._ticket.owner)]
+
+    @contextmanager
+    def _asking(self, changes: Message | None) -> Iterator[Message]:
+        """Gives the request, and keeps the caller from waiting for its own holds for ever."""
         request = {**self._labelled_request(), **(changes or {})}
-        stop = self._stop if stop is None else stop
-        if request["timeout_ms"] is None and stop is None:
-            self._check_not_nested(InvalidArgument)
-        return request, prepare, stop
-
-    def _place(self) -> object:
-        return id(self._link), self._subject, _caller()
-
-    def _check_not_nested(self, kind: type[Exception]) -> None:
-        block = _entered.get(self._place())
-        if not block or isinstance(block.hold, Permit) or not block.is_running():
-            return
-        if not (self._request.get("shared") and block.hold.shared):
-            raise kind(f"cannot get {self._subject}: the caller holds it in an outer `with`")
+        own = self._own_holds()
+        is_excluded = any(hold._excludes(request) for hold in own)
+        problem = f"cannot get {self._subject}: the caller holds it in an outer `with`"
+        if may_hang := bool(own) and request["timeout_ms"] is None:
+            if is_excluded:
+                raise InvalidArgument(problem)
+            if "weight" in request:  # The child reads the stored limit.
+                request["own_weight"] = sum(hold._request["weight"] for hold in own)
+            else:  # A reader can only have to wait for a writer, who waits for the outer block.
+                request["timeout_ms"] = 0
+        try:
+            yield request
+        except Timeout:
+            if may_hang:
+                raise InvalidArgument(f"{problem}, and a writer waits for it") from None
+            if is_excluded:
+                raise Timeout(problem) from None
+            raise
 
     def acquire(
         self, blocking: bool = True, timeout: float | None = -1, *, stop: Stop | None = None
@@ -534,7 +563,8 @@ class Contender[H: Hold]:
 
     def __enter__(self) -> H:
         block = Block(self._get(), _statement(), _caller())
-        _entered[self._place()] = block
+        block.note_entry()
+        block.hold._guard_subprocesses()
         self._blocks += [block]  # Ctrl-C could strike after a call of append().
         return block.hold
 
@@ -549,7 +579,7 @@ class Contender[H: Hold]:
     async def __aenter__(self) -> H:
         task = asyncio.current_task()
         block = Block(await self._get_async(), _statement(), task)
-        _entered[self._place()] = block
+        block.note_entry()
         self._blocks.append(block)
         if task:
             block.cancel_on_loss(task)

@@ -12,6 +12,7 @@ from ._child import Child, Message, Ticket, fork_lock, may_wait
 from ._errors import WRITES, Closed, InvalidArgument, Stopped, error_of
 from ._flag import Stop, check_stop
 from ._monitoring import Listener
+from ._subprocesses import observe_processes
 
 Prepare = Callable[[Ticket], object]
 
@@ -25,6 +26,9 @@ _SETTING = re.compile(
     "CONCLAVE_(ENDPOINTS|(BARE_|NO_)?NAMESPACE|CACERT|CERT|KEY|USER|(PASSWORD|SETTINGS)_FILE"
     "|(COMMAND|DIAL)_TIMEOUT|AUTO_SYNC_INTERVAL)$"
 )
+
+# Connections that agree in these see the same keys.
+KEY_SETTINGS = ("CONCLAVE_ENDPOINTS", "CONCLAVE_NAMESPACE", "CONCLAVE_SETTINGS_FILE")
 
 all_links: weakref.WeakSet[Link] = weakref.WeakSet()
 
@@ -41,6 +45,11 @@ def answer_of(ticket: Ticket, op: str) -> Message:
     if error := ticket.answer.get("error"):
         raise error_of(op, error["code"], error["message"])
     return ticket.answer
+
+
+def _change_of(endpoints: str | Iterable[str]) -> Message:
+    names = endpoints.split(",") if isinstance(endpoints, str) else endpoints
+    return {"op": "set_endpoints", "endpoints": [name.strip() for name in names]}
 
 
 def _settings_of(environment: Mapping[str, str]) -> dict[str, str]:
@@ -81,6 +90,7 @@ class Link:
         self.listeners: list[Listener] = []
         with fork_lock():
             all_links.add(self)
+            observe_processes()
         if "CONCLAVE_PASSWORD" in environment or ":" in environment.get("CONCLAVE_USER", ""):
             from multiprocessing.reduction import ForkingPickler
 
@@ -124,18 +134,29 @@ class Link:
         """Starts none. The child may have ended, or may belong to the parent of this process."""
         return self.stand_in.last_child() if self.stand_in else self._child
 
+    def has_same_keys(self, other: object) -> bool:
+        """Whether the other is a link whose settings name the same cluster and namespace."""
+        if not isinstance(other, Link):
+            return False
+        ours, theirs = ((each.stand_in or each)._environment for each in (self, other))
+        return all(ours.get(name) == theirs.get(name) for name in KEY_SETTINGS)
+
     def set_endpoints(self, endpoints: str | Iterable[str]) -> None:
-        if self.stand_in:
-            return  # A test must not reach a real cluster.
-        names = endpoints.split(",") if isinstance(endpoints, str) else endpoints
-        change = {"op": "set_endpoints", "endpoints": [name.strip() for name in names]}
-        # Another thread may start the next child before the change is noted.
-        while True:
-            child = self.call(change).child
-            with fork_lock():
-                self._change = change
-                if child is self._child or self.stand_in:
-                    return
+        change = _change_of(endpoints)
+        # A test must not reach a real cluster.
+        while not (self.stand_in or self._note_change(change, self.call(change))):
+            pass
+
+    async def set_endpoints_async(self, endpoints: str | Iterable[str]) -> None:
+        change = _change_of(endpoints)
+        while not (self.stand_in or self._note_change(change, await self.call_async(change))):
+            pass
+
+    def _note_change(self, change: Message, ticket: Ticket) -> bool:
+        """False if another thread has started the next child, which lacks the change."""
+        with fork_lock():
+            self._change = change
+            return ticket.child is self._child
 
     def fail_tasks_at_close(self, reason: str) -> None:
         if self.stand_in:

@@ -306,19 +306,23 @@ class Registration:
         if state == "replaced" and not self._is_leaving and (ticket := self._ticket):
             message = f"{self._name} has been announced by a process that was started later"
             ticket.child.warn(message)
-        if state is None and self._own_ticket():
-            threading.Thread(target=self._announce_again, args=[self._ticket], daemon=True).start()
+        if state is None and (ticket := self._own_ticket()):
+            try:
+                threading.Thread(target=self._announce_again, args=[ticket], daemon=True).start()
+            except RuntimeError:  # No thread is left, but that of the ended child has time.
+                self._announce_again(ticket)
 
     def _announce_again(self, former: Ticket) -> None:
-        time.sleep(_RESTART_PAUSE_S)  # A threading.Timer may follow the wall clock.
-        with self._lock:
-            if self._own_ticket() is not former:
-                return
-            try:
-                message = f"announcing {self._name} again, because conclave has ended"
-                self._link.child().warn(message)
-                if self._send().answer.get("error", {}).get("code") == "child_ended":
-                    self._on_state(None)
-            except Error as error:
-                log.warning("%s", error)
-                self._on_state(None)
+        while True:
+            time.sleep(_RESTART_PAUSE_S)  # A threading.Timer may follow the wall clock.
+            with self._lock:
+                if self._own_ticket() is not former:
+                    return
+                try:
+                    message = f"announcing {self._name} again, because conclave has ended"
+                    self._link.child().warn(message)
+                    former = self._send()
+                    if former.answer.get("error", {}).get("code") != "child_ended":
+                        return
+                except Error as error:
+                    log.warning("%s", error)

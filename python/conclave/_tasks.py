@@ -159,6 +159,7 @@ class Task(HeldLock, Checkpointed):
 
     def __enter__(self) -> Task:
         self.check()
+        self._guard_subprocesses()
         return self
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
@@ -266,11 +267,14 @@ def _status_of(ticket: Ticket) -> TaskQueueStatus:
 class TaskQueue:
     """See Connection.tasks(). Threads, asyncio's tasks and processes may share it."""
 
-    def __init__(self, link: Link, name: str, options: Message, heartbeat: float | None) -> None:
+    def __init__(
+        self, link: Link, name: str, options: Message, heartbeat: float | None, leave_running: bool
+    ) -> None:
         self._link = link
         self._name = name
         self._options = options
         self._heartbeat = heartbeat
+        self._leave_running = leave_running
         self._has_had_batch = False  # An empty batch creates no queue, but wait() may follow it.
 
     def add(self, id: str, payload: str | bytes = b"", *, skip_done: bool = False) -> AddOutcome:
@@ -423,4 +427,5 @@ class TaskQueue:
     def _taker(self, timeout: float | None, until_empty: bool, stop: Stop | None) -> _Taker:
         request = {"op": "take", "name": self._name, "until_empty": until_empty, **self._options}
         subject = f"a task of {self._name}"
-        return _Taker(self._link, subject, request, timeout, self._heartbeat, stop)
+        heartbeat, leave_running = self._heartbeat, self._leave_running
+        return _Taker(self._link, subject, request, timeout, heartbeat, stop, leave_running)

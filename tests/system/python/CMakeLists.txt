@@ -5,6 +5,8 @@ conclave_program(shard_scheduler SOURCES shard_scheduler.cc LINKS conclave_shard
 conclave_python_test(python_protocol processes protocol_test)
 conclave_python_test(python_package processes package_test.Package)
 conclave_python_test(python_holds processes holds_test.Ownership holds_test.Subprocesses)
+conclave_python_test(python_subprocesses processes subprocesses_test)
+conclave_python_test(python_shortages processes shortages_test)
 conclave_python_test(python_outages long holds_test.Outages holds_test.OutagesOnEtcd)
 conclave_python_test(python_runs processes runs_test.Runs)
 conclave_python_test(python_runs_on_etcd long runs_test.RunsOnEtcd)

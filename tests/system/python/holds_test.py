@@ -1,6 +1,7 @@
 """A hold belongs to its holder: who may end it, what ends with it, and what an outage leaves of it."""
 import asyncio
 import contextlib
+import contextvars
 import functools
 import os
 import select
@@ -116,12 +117,70 @@ class Ownership(PythonRig):
             self.assertRaises(conclave.InvalidArgument, self.c.election("e").campaign("me").acquire)
         asyncio.run(nest())
 
-    def test_a_thread_may_wait_for_a_generator_that_it_has_begun(self) -> None:
+    def test_the_owner_of_a_block_is_the_thread_or_the_task(self) -> None:
+        @contextlib.contextmanager
+        def customer():
+            with self.c.lock("a"):
+                yield
+
+        @contextlib.asynccontextmanager
+        async def customer_async():
+            async with self.c.lock("a"):
+                yield
+
+        async def nest() -> None:
+            async with customer_async(), customer_async():
+                pass
+
+        def enter(stack: contextlib.ExitStack) -> None:
+            stack.enter_context(self.c.lock("a"))
+
+        self.assertRaisesRegex(conclave.InvalidArgument, "outer `with`", asyncio.run, nest())
+        with customer():
+            for inner in customer(), self.c.lock("a", stop=threading.Event()), self.connect().lock("a"):
+                self.assertRaisesRegex(conclave.InvalidArgument, "outer `with`", inner.__enter__)
+            self.connect(namespace="/other/").lock("a").acquire().release()
+        with contextlib.ExitStack() as stack:
+            enter(stack)
+            self.assertRaisesRegex(conclave.InvalidArgument, "outer `with`", enter, stack)
+
+    def test_a_block_is_not_inherited_and_acquire_has_no_owner(self) -> None:
+        lock = self.c.lock("a")
+        with ThreadPoolExecutor() as pool:
+            with lock:
+                waiter = pool.submit(contextvars.copy_context().run, lock.acquire)
+                self.until("the waiter", lambda: len(self.queue("a")) == 2)
+            waiter.result(60).release()
+            first = lock.acquire()
+            pool.submit(lambda: (self.until("the waiter", lambda: len(self.queue("a")) == 2), first.release()))
+            with lock:
+                self.assertFalse(first.held)
+
+    def test_a_wait_for_the_callers_own_permits_is_refused(self) -> None:
+        semaphore = self.c.semaphore
+        for outer, inner in ((semaphore("one", 1), semaphore("one")), (semaphore("one"), semaphore("one", initial_limit=5)),
+                             (semaphore("brief", 1, transient=True),) * 2, (semaphore("three", 3, weight=2),) * 2,
+                             (semaphore("three", id="run"),) * 2):
+            with outer:
+                self.assertRaisesRegex(conclave.InvalidArgument, "own permit|outer `with`", inner.acquire)
+                self.assertIs(inner.acquire(timeout=0.1), False)
+        three = semaphore("three", initial_limit=1)
+        with three, three, three:
+            self.assertRaisesRegex(conclave.InvalidArgument, "the limit is 3", three.acquire)
+
+    def test_a_reader_does_not_wait_for_the_writer_that_waits_for_it(self) -> None:
+        with ThreadPoolExecutor() as pool, self.c.lock("a", shared=True):
+            pool.submit(lambda: self.c.lock("a").acquire().release())
+            self.until("the writer", lambda: len(self.queue("a")) == 2)
+            self.assertRaisesRegex(conclave.InvalidArgument, "a writer waits", self.c.lock("a", shared=True).acquire)
+
+    def test_a_pooled_thread_may_wait_for_the_block_of_another_request(self) -> None:
         def dependency():
             with self.c.lock("a") as held:
                 yield held
 
-        first = next(begun := dependency())
+        # Web frameworks run each step of a request in a copy of the request's context.
+        first = contextvars.copy_context().run(next, begun := dependency())
         with ThreadPoolExecutor() as pool:
             pool.submit(lambda: (self.until("the waiter", lambda: len(self.queue("a")) == 2), begun.close()))
             with self.c.lock("a"):
@@ -185,7 +244,7 @@ with conclave.connect(ttl=3600) as second, second.lock("second"):
 """
 
 
-class Subprocesses(PythonRig):
+class SubprocessRig(PythonRig):
     def leased_keys(self) -> bool:
         # The timer of a queue outlasts its workers.
         self.do("del", "+tasks/q/state/timer")
@@ -201,6 +260,8 @@ class Subprocesses(PythonRig):
         for path in *self.folder.glob("*.pid"), self.folder / "ready":
             path.unlink(missing_ok=True)
 
+
+class Subprocesses(SubprocessRig):
     def test_those_begun_under_a_hold_end_before_the_next_holder_begins(self) -> None:
         c, names = self.connect(), ["spared", "plain", "hidden", "orphan", "forked"]
         c.tasks("q").add("a")
