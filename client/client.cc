@@ -102,12 +102,13 @@ client::ClientMonitor::Listener event_listener_of(const ClientOptions& options,
 std::unique_ptr<client::ClusterCheck> cluster_check_of(const ClientOptions& options,
                                                        client::LoopExecutor& loop, StoreCore& core,
                                                        ChannelFactory& channels) {
-  const std::vector<std::string> given = core.endpoints().names(core.endpoints().given());
-  if (!options.on_clusters_differ || given.size() < 2) return nullptr;
-  return std::make_unique<client::ClusterCheck>(
-      core, channels, given, [&loop, tell = options.on_clusters_differ](const std::string& line) {
-        loop.call_user([tell, line] { tell(line); });
-      });
+  std::function<void(const std::string&)> warn;
+  if (options.on_clusters_differ) {
+    warn = [&loop, tell = options.on_clusters_differ](const std::string& line) {
+      loop.call_user([tell, line] { tell(line); });
+    };
+  }
+  return std::make_unique<client::ClusterCheck>(core, channels, std::move(warn));
 }
 
 std::unique_ptr<client::SettingsCheck> settings_check_of(const ClientOptions& options,
@@ -146,7 +147,9 @@ Result<void> check_fork(const ClientOptions& options) {
 }  // namespace
 
 void Client::Impl::start_checks() {
-  cluster_check = cluster_check_of(options, loop, *core, *channels);
+  if (!cluster_check) cluster_check = cluster_check_of(options, loop, *core, *channels);
+  cluster_check->set_endpoints(core->endpoints().names(core->endpoints().given()));
+  core->set_cluster_check(cluster_check.get());
   settings_check = settings_check_of(options, loop, *core, *channels);
 }
 
@@ -156,6 +159,7 @@ void Client::Destroy::operator()(Impl* impl) const {
   impl->loop.close();
   auto end = [self = std::move(impl->self)] {
     self->loop.stop_after([raw = self.get()] {
+      if (raw->core) raw->core->set_cluster_check(nullptr);
       raw->cluster_check.reset();
       raw->settings_check.reset();
       if (raw->core) raw->core->close();

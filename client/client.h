@@ -51,7 +51,9 @@ struct ClientOptions {
   std::function<void(const Error&)> on_request_failed{};
   // Called with a line for people if the endpoints are in different clusters. If it is set, a
   // client that has lived for a second briefly connects to each endpoint to find that out. It runs
-  // on the loop thread, and must be quick.
+  // on the loop thread, and must be quick. Whether or not it is set, the client acquires nothing
+  // while two clusters answer: a transaction that creates a key if it is absent then fails, with
+  // Errc::refused, or with Errc::unavailable if the client has sent such a transaction before.
   std::function<void(const std::string&)> on_clusters_differ{};
   // Called with a line for people about what would strand this client later: its certificate
   // expires soon, or the member behind an endpoint has been removed. It runs on the loop thread,

@@ -2,12 +2,31 @@
 
 #include <algorithm>
 #include <utility>
+#include <variant>
 
 #include "conclave/api/rpc.pb.h"
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/text.h"
 
 namespace conclave::client {
+namespace {
+
+// An endpoint that has left a question open for this long has stopped answering.
+constexpr Duration kQuestionTimeout = std::chrono::seconds(3);
+
+bool requires_existing_key(const Compare& compare) {
+  return compare.target == Compare::Target::create_revision && compare.range_end.empty() &&
+         compare.relation == Compare::Relation::equal && compare.number > 0;
+}
+
+bool requires_vacancy(const Compare& compare, const std::string& key) {
+  if (!compare.range_end.empty()) return compare.key <= key && key < compare.range_end;
+  return compare.key == key && compare.target <= Compare::Target::mod_revision &&
+         compare.relation == Compare::Relation::equal && compare.number == 0;
+}
+
+}  // namespace
 
 std::string identity_request() {
   etcdserverpb::WatchRequest request;
@@ -24,43 +43,116 @@ std::optional<ResponseHeader> identity_in(std::string_view reply) {
                         .member_id = response.header().member_id()};
 }
 
-ClusterCheck::ClusterCheck(Store& store, ChannelFactory& factory,
-                           const std::vector<std::string>& endpoints,
-                           std::function<void(const std::string&)> warn)
-    : store_(store), factory_(factory), warn_(std::move(warn)) {
-  questions_.reserve(endpoints.size());
-  for (const std::string& name : endpoints) questions_.push_back({std::string(trimmed(name))});
-  Executor& executor = store_.executor();
-  tick_timer_ = executor.run_at(executor.now() + kFirstDelay, [this] { tick(); });
+bool is_acquisition(const Txn& txn) {
+  if (std::ranges::any_of(txn.compares, requires_existing_key)) return false;
+  return std::ranges::any_of(txn.success, [&txn](const Op& op) {
+    if (const Txn* const nested = std::get_if<Txn>(&op)) return is_acquisition(*nested);
+    const Put* const put = std::get_if<Put>(&op);
+    return put != nullptr && std::ranges::any_of(txn.compares, [put](const Compare& compare) {
+             return requires_vacancy(compare, put->key);
+           });
+  });
 }
 
+ClusterCheck::ClusterCheck(Store& store, ChannelFactory& factory,
+                           std::function<void(const std::string&)> warn)
+    : store_(store), factory_(factory), warn_(std::move(warn)) {}
+
 ClusterCheck::~ClusterCheck() {
-  store_.executor().cancel(tick_timer_);
-  store_.executor().cancel(close_timer_);
+  for (const auto timer : {tick_timer_, close_timer_, patience_timer_}) {
+    store_.executor().cancel(timer);
+  }
+}
+
+void ClusterCheck::set_endpoints(const std::vector<std::string>& endpoints) {
+  questions_.clear();
+  for (const std::string& name : endpoints) questions_.push_back({std::string(trimmed(name))});
+  asked_at_ = last_acquisition_ = Instant::min();
+  checked_cluster_id_ = 0;
+  is_split_ = false;
+  Executor& executor = store_.executor();
+  executor.cancel(std::exchange(tick_timer_, 0));
+  if (warn_ && has_several_endpoints()) {
+    tick_timer_ = executor.run_at(executor.now() + kFirstDelay, [this] { tick(); });
+  }
+  if (!waiting_.empty()) prepare();
+}
+
+void ClusterCheck::prepare() {
+  if (asked_at_ == Instant::min() && has_several_endpoints()) ask_all();
+}
+
+void ClusterCheck::admit(Instant deadline, Store::Done<void> done) {
+  Executor& executor = store_.executor();
+  const Instant now = executor.now();
+  // A busy client goes by the last answers, so that no round delays its acquisitions.
+  const bool is_busy = now < std::exchange(last_acquisition_, now) + kShortInterval && !is_split_;
+  const bool agree = answers_of(0) == 0 && answers_of(store_.cluster_id()) == questions_.size();
+  if (now >= asked_at_ + (is_busy || agree ? kInterval : kShortInterval)) ask_all();
+  if ((is_busy && waiting_.empty()) || !awaits_answer()) return done(verdict());
+  waiting_.push_back(std::move(done));
+  const Instant end = now + std::min(kPatience, (std::max(deadline, now) - now) / 2);
+  if (end >= patience_ends_) return;
+  patience_ends_ = end;
+  executor.cancel(patience_timer_);
+  patience_timer_ = executor.run_at(end, [this] {
+    for (Question& question : questions_) question.is_silent = question.stream != nullptr;
+    release();
+  });
+}
+
+Result<void> ClusterCheck::verdict() {
+  // One stale member must not keep a running candidate from taking over. A majority of the
+  // endpoints exists only once, so the clients that stay with it still exclude each other.
+  const std::uint64_t own = store_.cluster_id();
+  const bool has_majority = own != 0 && 2 * answers_of(own) > questions_.size();
+  if (is_split_ && !(was_admitted_ && has_majority)) {
+    return Error{was_admitted_ ? Errc::unavailable : Errc::refused,
+                 difference() + "; nothing is acquired until only one of them answers"};
+  }
+  was_admitted_ = true;
+  return {};
+}
+
+void ClusterCheck::release() {
+  store_.executor().cancel(std::exchange(patience_timer_, 0));
+  patience_ends_ = Instant::max();
+  for (const Store::Done<void>& done : std::exchange(waiting_, {})) done(verdict());
 }
 
 void ClusterCheck::tick() {
   Executor& executor = store_.executor();
   const Instant now = executor.now();
   tick_timer_ = executor.run_at(now + kInterval, [this] { tick(); });
-  close_channels(/*also_unanswered=*/true);
   const std::uint64_t current = store_.cluster_id();
   if (current == 0) return;
   if (std::exchange(checked_cluster_id_, current) != current) {
-    has_warned_ = false;
     retry_pause_ = kInterval;
-  } else if (!has_warned_ && now >= retry_at_ &&
-             std::ranges::count(questions_, 0U, &Question::cluster_id) > 0) {
+  } else if (!is_split_ && now >= retry_at_ && answers_of(0) > 0) {
     retry_pause_ = std::min(2 * retry_pause_, kLongestRetryPause);
   } else {
     return;
   }
   retry_at_ = now + retry_pause_;
-  for (Question& question : questions_) ask(question);
+  if (answers_of(current) < questions_.size()) ask_all();
+}
+
+void ClusterCheck::ask_all() {
+  asked_at_ = store_.executor().now();
+  for (Question& question : questions_) {
+    // An answer from before a restore must not be compared with one from after it. But a second
+    // cluster that is far away must not be forgotten just because its answer comes late.
+    if (!is_split_ || (question.stream && asked_at_ >= question.asked_at + kQuestionTimeout)) {
+      question.cluster_id = 0;
+    }
+    if (!question.stream || asked_at_ >= question.asked_at + kQuestionTimeout) ask(question);
+  }
+  is_split_ = !difference().empty();
 }
 
 void ClusterCheck::ask(Question& question) {
-  question.cluster_id = 0;
+  question.asked_at = asked_at_;
+  question.stream.reset();
   Result<std::unique_ptr<Channel>> channel = factory_.open(question.endpoint);
   if (!channel) return;
   question.channel = *std::move(channel);
@@ -74,29 +166,44 @@ void ClusterCheck::ask(Question& question) {
 }
 
 void ClusterCheck::answered(Question& question, std::uint64_t cluster_id) {
+  // The stream holds the running callback, so it lives until this function returns.
+  const std::unique_ptr<Stream> ended = std::move(question.stream);
   question.cluster_id = cluster_id;
+  question.is_silent = question.is_silent && cluster_id == 0;
   // A channel must outlive its own callback.
   Executor& executor = store_.executor();
   executor.cancel(close_timer_);
-  close_timer_ = executor.run_at(executor.now(), [this] { close_channels(false); });
-  const auto other = std::ranges::find_if(questions_, [cluster_id](const Question& one) {
-    return one.cluster_id != 0 && one.cluster_id != cluster_id;
+  close_timer_ = executor.run_at(executor.now(), [this] {
+    for (Question& one : questions_) {
+      if (!one.stream) one.channel.reset();
+    }
   });
-  if (cluster_id != 0 && other != questions_.end() && !std::exchange(has_warned_, true)) {
-    const auto shown = [](const Question& one) {
-      return one.endpoint + " (cluster " + hex(one.cluster_id) + ")";
-    };
-    warn_("the endpoints " + shown(*other) + " and " + shown(question) +
-          " are in different clusters, so two clients can hold the same lock");
-  }
-  question.stream.reset();  // this destroys the running callback, so it comes last
+  const std::string text = difference();
+  const bool was_split = std::exchange(is_split_, !text.empty());
+  if (is_split_ && !was_split && warn_) warn_(text + ", so two clients can hold the same lock");
+  if (!awaits_answer()) release();
 }
 
-void ClusterCheck::close_channels(bool also_unanswered) {
-  for (Question& question : questions_) {
-    if (also_unanswered) question.stream.reset();
-    if (!question.stream) question.channel.reset();
+std::size_t ClusterCheck::answers_of(std::uint64_t cluster_id) const {
+  return static_cast<std::size_t>(
+      std::ranges::count(questions_, cluster_id, &Question::cluster_id));
+}
+
+std::string ClusterCheck::difference() const {
+  const Question* first = nullptr;
+  for (const Question& one : questions_) {
+    if (one.cluster_id == 0) continue;
+    if (first == nullptr) first = &one;
+    if (one.cluster_id == first->cluster_id) continue;
+    return formatted("the endpoints {} (cluster {}) and {} (cluster {}) are in different clusters",
+                     first->endpoint, hex(first->cluster_id), one.endpoint, hex(one.cluster_id));
   }
+  return {};
+}
+
+bool ClusterCheck::awaits_answer() const {
+  return std::ranges::any_of(questions_,
+                             [](const Question& one) { return one.stream && !one.is_silent; });
 }
 
 }  // namespace conclave::client

@@ -22,52 +22,88 @@ std::string identity_request();
 // nullopt: the reply names no cluster.
 std::optional<ResponseHeader> identity_in(std::string_view reply);
 
-// Finds out whether a client's endpoints belong to one cluster. Members that were restored
-// separately each serve as a cluster of their own, and a client that uses only one sees no sign of
-// that.
+// Whether `txn` has the form with which every recipe acquires: it puts a key on the condition that
+// the key is absent, or on a condition about the keys around it. A transaction that also requires
+// the create revision of an existing key comes from a holder or a waiter, and does not count.
+bool is_acquisition(const Txn& txn);
+
+// Keeps a client from acquiring anything while its endpoints belong to several clusters. Members
+// that were installed or restored separately each serve as a cluster of their own, and a client
+// that uses only one sees no sign of that.
 //
-// It asks all endpoints at once, on connections that it closes again. It does so when the client
-// has lived for kFirstDelay, so that short commands pay nothing, and again when another cluster has
-// answered the client. While an endpoint gives no answer, it asks again at growing intervals.
+// It asks all endpoints at once, on connections that it closes again. A member without a Raft
+// leader refuses the question, so a cluster counts only while it could grant a lock. With fewer
+// than two endpoints, the check does nothing.
 //
-// Threads: the executor's tasks. Lifetime: the store and the factory must outlive it.
+// Threads: the executor's tasks. Lifetime: the store and the factory must outlive it. Destroying it
+// ends the acquisitions that wait, without a callback.
 class ClusterCheck {
  public:
-  static constexpr Duration kFirstDelay = std::chrono::seconds(1);
+  // How long an acquisition waits for an endpoint that is silent.
+  static constexpr Duration kPatience = std::chrono::milliseconds(100);
+  // How long the answers are good for, and how long if one is missing or differs.
   static constexpr Duration kInterval = std::chrono::seconds(10);
+  static constexpr Duration kShortInterval = std::chrono::seconds(1);
+  // A client that acquires nothing asks only for the sake of `warn`. It first does so after this
+  // time, so that short commands pay nothing, and again when another cluster has answered it. While
+  // an endpoint gives no answer, it asks again at growing intervals.
+  static constexpr Duration kFirstDelay = std::chrono::seconds(1);
   static constexpr Duration kLongestRetryPause = std::chrono::minutes(10);
 
-  // `warn` gets a line for people, once for each difference.
-  ClusterCheck(Store& store, ChannelFactory& factory, const std::vector<std::string>& endpoints,
-               std::function<void(const std::string&)> warn);
+  // `warn` gets a line for people, once for each difference. It may be empty.
+  ClusterCheck(Store& store, ChannelFactory& factory, std::function<void(const std::string&)> warn);
   ~ClusterCheck();
 
   ClusterCheck(const ClusterCheck&) = delete;
   ClusterCheck& operator=(const ClusterCheck&) = delete;
+
+  // Forgets all answers.
+  void set_endpoints(const std::vector<std::string>& endpoints);
+  bool has_several_endpoints() const { return questions_.size() > 1; }
+
+  // Asks the endpoints unless they have been asked before, because an acquisition may follow.
+  void prepare();
+  // Calls `done`, perhaps before it returns, with whether an acquisition may be sent.
+  // Errors: refused if this client has never been admitted, since its endpoints are probably wrong;
+  // otherwise unavailable, so that a running program outlasts a restore.
+  void admit(Instant deadline, Store::Done<void> done);
 
  private:
   struct Question {
     std::string endpoint;
     std::unique_ptr<Channel> channel{};
     std::unique_ptr<Stream> stream{};
-    std::uint64_t cluster_id = 0;  // of the latest round; 0: no answer
+    Instant asked_at{};
+    std::uint64_t cluster_id = 0;  // 0: no answer
+    bool is_silent = false;        // an acquisition has waited for it in vain, so no other does
   };
 
   void tick();
+  void ask_all();
   void ask(Question& question);
   void answered(Question& question, std::uint64_t cluster_id);
-  void close_channels(bool also_unanswered);
+  std::size_t answers_of(std::uint64_t cluster_id) const;
+  std::string difference() const;  // empty: all answers name the same cluster
+  bool awaits_answer() const;
+  Result<void> verdict();
+  void release();
 
   Store& store_;
   ChannelFactory& factory_;
   std::function<void(const std::string&)> warn_;
   std::vector<Question> questions_;
-  std::uint64_t checked_cluster_id_ = 0;  // that had answered the client before the latest round
-  bool has_warned_ = false;               // since that cluster first answered
+  std::vector<Store::Done<void>> waiting_;
+  Instant asked_at_ = Instant::min();
+  Instant last_acquisition_ = Instant::min();
+  Instant patience_ends_ = Instant::max();
+  std::uint64_t checked_cluster_id_ = 0;  // that had answered the client before the latest tick
+  bool is_split_ = false;
+  bool was_admitted_ = false;
   Duration retry_pause_{};
   Instant retry_at_{};
   Executor::TimerId tick_timer_ = 0;
   Executor::TimerId close_timer_ = 0;
+  Executor::TimerId patience_timer_ = 0;
 };
 
 }  // namespace conclave::client

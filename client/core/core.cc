@@ -9,6 +9,7 @@
 
 #include "conclave/api/rpc.pb.h"
 #include "conclave/client/convert.h"
+#include "conclave/client/core/cluster_check.h"
 
 namespace conclave::client {
 
@@ -162,6 +163,19 @@ void StoreCore::erase(Delete erase, Instant deadline, Done<DeleteResult> done) {
 }
 
 void StoreCore::txn(Txn txn, Instant deadline, Done<TxnResult> done) {
+  if (cluster_check_ != nullptr) cluster_check_->prepare();
+  if (cluster_check_ == nullptr || !cluster_check_->has_several_endpoints() ||
+      !is_acquisition(txn)) {
+    return send_txn(std::move(txn), deadline, std::move(done));
+  }
+  cluster_check_->admit(deadline, [this, txn = std::move(txn), deadline,
+                                   done = std::move(done)](const Result<void>& admitted) mutable {
+    if (admitted) return send_txn(std::move(txn), deadline, std::move(done));
+    executor_->post([done = std::move(done), error = admitted.error()] { done(error); });
+  });
+}
+
+void StoreCore::send_txn(Txn txn, Instant deadline, Done<TxnResult> done) {
   const CallKind kind = is_read_only(txn) ? CallKind::read : CallKind::write;
   // A member answers a transaction without operations from its own copy, which may be stale. A read
   // makes it ask a quorum. Whoever may compare a key may also read it.
@@ -190,6 +204,7 @@ void StoreCore::compact(std::int64_t revision, bool physical, Instant deadline,
 }
 
 void StoreCore::grant(Duration ttl, LeaseId id, Instant deadline, Done<Grant> done) {
+  if (cluster_check_ != nullptr) cluster_check_->prepare();
   etcdserverpb::LeaseGrantRequest request;
   request.set_ttl(whole_seconds(ttl));
   request.set_id(id);

@@ -21,6 +21,8 @@
 
 namespace conclave::client {
 
+class ClusterCheck;
+
 struct CoreOptions {
   std::vector<std::string> endpoints{};
   Duration dial_timeout = std::chrono::seconds(2);
@@ -74,6 +76,8 @@ class StoreCore final : public Store {
   }
   // As Client::set_endpoints(). Returns whether the given endpoints have changed.
   Result<bool> set_endpoints(const std::vector<std::string>& names);
+  // Acquisitions pass through `check` until the next call. It may be null.
+  void set_cluster_check(ClusterCheck* check) { cluster_check_ = check; }
   // From any thread.
   ClientCounters counters() const { return monitor_.counters(); }
 
@@ -93,6 +97,7 @@ class StoreCore final : public Store {
             std::unique_ptr<Endpoints> endpoints, CoreOptions options);
   void start_with_given_endpoints();
   void endpoints_changed();
+  void send_txn(Txn txn, Instant deadline, Done<TxnResult> done);
 
   Executor* executor_;
   Random random_;
@@ -109,6 +114,7 @@ class StoreCore final : public Store {
   std::unique_ptr<WatchHub> watches_;
   std::unique_ptr<EndpointProbe> probe_;
   std::unique_ptr<MemberSync> sync_;  // may be null
+  ClusterCheck* cluster_check_ = nullptr;
 };
 
 }  // namespace conclave::client
