@@ -135,9 +135,10 @@ constexpr TextFlag kInitialCluster{
 constexpr TextFlag kInitialClusterToken{"initial-cluster-token", "TOKEN", "conclave-cluster",
                                         "makes the cluster's id differ from others"};
 constexpr TextFlag kInitialClusterState{
-    "initial-cluster-state", "STATE", "new",
-    "what a member without data does: new founds a cluster, existing joins the cluster to which it "
-    "was added, and auto asks the other members whether to found, join, recover or wait"};
+    "initial-cluster-state", "STATE", "auto",
+    "what a member without data does: auto asks the other members whether to found, join, recover "
+    "or wait, new founds a cluster even if they are silent, and existing joins the cluster to "
+    "which it was added"};
 constexpr BooleanFlag kInitialAuth{
     "initial-auth", "false",
     "a new cluster begins with authentication on, and with the user root, who logs in by a "

@@ -6,6 +6,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/digest.h"
+#include "conclave/base/os/fingerprint.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/format.h"
@@ -178,6 +179,12 @@ Result<Identity> new_identity(const NodeOptions& options) {
       options.joins ? identity_from_others(options)
                     : Identity{founded_cluster_id(options), founder_id(options, options.peer_urls)};
   if (!identity) return identity;
+  // Single servers with the default peer URL would all get one id, and a client that lists two of
+  // them could not tell that they are different clusters.
+  if (options.listens_only_for_others && urls_of_others(options).empty()) {
+    identity->cluster_id = id_of(hex(identity->cluster_id) + own_fingerprint() + options.name +
+                                 joined(options.client_urls));
+  }
   identity->data_incarnation = random_seed();
   identity->made_at = kOwnLevel;
   return identity;

@@ -26,6 +26,7 @@ class Members(Rig):
             self.program, "--name", f"m{number}", "--data-dir", f"m{number}", "--listen-peer-urls", peer,
             "--initial-advertise-peer-urls", peer, "--listen-client-urls", f"http://{self.address(number)}",
             "--advertise-client-urls", f"http://{advertised or self.address(number)}",
+            "--initial-cluster-state", "new",  # some cases need a second cluster
             "--initial-cluster", ",".join(f"m{each}=http://127.0.0.{each}:{self.peer_port}" for each in founders))
 
     def cluster(self, advertised: str = "") -> list[Process]:

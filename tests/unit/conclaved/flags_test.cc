@@ -376,12 +376,17 @@ INSTANTIATE_TEST_SUITE_P(
               "--initial-cluster-state=existing: needs --initial-cluster with the members of the "
               "cluster and this one"}));
 
+TEST(Flags, AnEmptyMemberAsksTheOthersUnlessItIsToldToFound) {
+  EXPECT_TRUE(config({}).node.is_state_auto);
+  EXPECT_FALSE(config({"--initial-cluster-state=new"}).node.is_state_auto);
+}
+
 TEST(Flags, AClusterOfThreeIsRead) {
-  const Config three =
-      config({"--name=b", "--initial-advertise-peer-urls=http://10.0.0.2:2380",
-              "--listen-peer-urls=http://10.0.0.2:2380", "--pre-vote=false", "--trust-network",
-              "--initial-cluster=a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,"
-              "c=http://10.0.0.3:2380,c=http://10.0.0.4:2380"});
+  const Config three = config({"--name=b", "--initial-advertise-peer-urls=http://10.0.0.2:2380",
+                               "--listen-peer-urls=http://10.0.0.2:2380", "--pre-vote=false",
+                               "--trust-network", "--initial-cluster-state=new",
+                               "--initial-cluster=a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,"
+                               "c=http://10.0.0.3:2380,c=http://10.0.0.4:2380"});
   ASSERT_EQ(three.node.initial_cluster.size(), 3U);
   EXPECT_EQ(three.node.initial_cluster[2].name, "c");
   EXPECT_EQ(three.node.initial_cluster[2].peer_urls.size(), 2U);
