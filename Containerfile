@@ -1,11 +1,14 @@
 # Two images; Docker takes the same commands with `-f Containerfile`.
 #
 #   podman build -t conclave .                             the server and the command, on Debian
-#   podman run -p 127.0.0.1:2379:2379 -v conclave:/var/lib/conclave conclave --name a
+#   podman run -p 127.0.0.1:2379:2379 -e CONCLAVE_TRUST_NETWORK=true -v conclave:/var/lib/conclave conclave --name a
 #   podman run --entrypoint conclave conclave --endpoints HOST:2379 status
 #
 #   podman build -t conclave-dev --target development .    Debian 12 with everything that build and tests need
 #   podman run -it -v .:/conclave conclave-dev make test
+#
+# To the server, the container's host is another machine. So the example trusts the network, and publishes the port only
+# on the host's loopback address.
 #
 # To build the first image without compiling, give the folder of an unpacked release tarball as the context.
 # Docker needs BuildKit for that, because its older builder runs every stage: put DOCKER_BUILDKIT=1 before the command.
@@ -52,6 +55,8 @@ USER 999:999
 VOLUME /var/lib/conclave
 # These settings rank below every flag and variable that the user gives.
 ENV CONCLAVE_DEFAULT_DATA_DIR=/var/lib/conclave/data CONCLAVE_DEFAULT_LISTEN_CLIENT_URLS=http://0.0.0.0:2379
+# In the image, only loopback counts as the server's own machine.
+ENV CONCLAVE_IN_IMAGE=true
 EXPOSE 2379 2380
 ENTRYPOINT ["conclaved"]
 ARG VERSION=""

@@ -1,6 +1,7 @@
 #include "conclave/base/os/this_machine.h"
 
 #include <algorithm>
+#include <cstdlib>
 
 #include <sys/socket.h>
 
@@ -36,7 +37,11 @@ std::string peer_ip_of(int fd) {
 }
 
 bool is_this_machine(const std::string& peer_ip) {
-  return is_loopback(peer_ip) || std::ranges::count(own_ips(), peer_ip) > 0;
+  // The image sets this. A rootless engine forwards a published port from the container's own
+  // address, which would make the whole network look like this machine.
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): no thread changes the environment
+  static const bool only_loopback = std::getenv("CONCLAVE_IN_IMAGE") != nullptr;
+  return is_loopback(peer_ip) || (!only_loopback && std::ranges::count(own_ips(), peer_ip) > 0);
 }
 
 }  // namespace conclave
