@@ -66,7 +66,8 @@ class OnConclaved(NamespaceRig):
             self.assertEqual(self.inside(A, line), "k\ninside\nt\n1\n")
         self.start(CONCLAVE, "--endpoints", self.endpoints, "--namespace", A, "watch", "--prefix", "", "--rev", 1, output="events")
         self.until("the events", lambda: (self.folder / "events").read_text() == "PUT\nk\ninside\nPUT\nt\n1\n")
-        self.assertEqual(self.ask("del", "--prefix", "", CONCLAVE_NAMESPACE=A), "2\n")
+        self.assertIn("--from-key ''", self.inside(A, "del --prefix ''", 123))
+        self.assertEqual(self.ask("del", "--from-key", "", CONCLAVE_NAMESPACE=A), "2\n")
         self.assertEqual(self.keys(), ["/team-a", "/team-a0", f"{B}k", "k"])
         self.assertEqual(self.ask("--namespace", "", "get", "k", CONCLAVE_NAMESPACE=A), "k\noutside\n")
 
@@ -94,7 +95,7 @@ class OnConclaved(NamespaceRig):
         self.assertEqual([[one["name"] for one in seen[part]] for part in ("locks", "semaphores")], [["x"], ["x"]])
         self.assertIn(f"'{A}+sem/'", seen["unknown"]["semaphores"])
 
-        for line, text in ("lock y -- true", ""), ("get --from-key z", ""), ("txn", "\nput t 1\n\n\n"), ("del --prefix ''", ""):
+        for line, text in ("lock y -- true", ""), ("get --from-key z", ""), ("txn", "\nput t 1\n\n\n"), ("del --from-key ''", ""):
             hint = self.inside(A, f"--user u:secret {line}", 1, text).split(" needs: conclave ")[1]
             self.assertRegex(hint, f"^role grant-permission ROLE read(write)? '{A}(y/|z|t|)'")
             self.ask("--user=root:top", *shlex.split(hint.replace("ROLE", "team")))
@@ -114,6 +115,8 @@ class OnConclaved(NamespaceRig):
         self.assertIn(f"{A}saved/k", self.keys())
         self.assertEqual([key for key in self.keys() if not key.startswith("/")], [])
 
+        for prefixes in "''", "config/ --dest-prefix ''":
+            self.assertIn("the prefix is empty", self.inside(A, f"mirror {prefixes} --to {self.endpoints} --replace --once", 123))
         self.assertIn("copied again", self.inside(A, f"mirror '' --to {self.endpoints} --dest-prefix d/", 123))
         # Otherwise one mirror would keep the copies of another alive after that has ended.
         for namespace in A, B:

@@ -208,7 +208,7 @@ class OneMember(Site):
         self.admin(f"role add {entry}")
         self.assertIn("permission denied", self.shell(f"conclave role add {undo}", 1, "app"))
         self.shell(f"conclave role delete {entry}", 1, "app")
-        self.shell("conclave del --prefix ''", machine="app")
+        self.shell("conclave del --from-key ''", machine="app")
         self.assertIn(undo, self.admin(f"role delete {entry}", 1))
         self.assertIn(entry, self.admin("role list"))
         self.assertFalse(self.is_served(self.ports["a"], web))

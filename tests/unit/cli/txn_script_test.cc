@@ -61,6 +61,7 @@ TEST(ParseOperation, TakesTheFlagsOfTheCommand) {
   ASSERT_TRUE(operation);
   EXPECT_EQ(operation->request_range().range_end(), "b");
   EXPECT_EQ(operation->request_range().limit(), 3);
+  EXPECT_FALSE(parse_operation(R"(del --prefix "")"));
   operation = parse_operation("del a c");
   ASSERT_TRUE(operation);
   EXPECT_EQ(operation->request_delete_range().range_end(), "c");

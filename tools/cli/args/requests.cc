@@ -159,6 +159,10 @@ Result<etcdserverpb::PutRequest> put_request(
 }
 
 Result<etcdserverpb::DeleteRangeRequest> delete_request(const Arguments& arguments) {
+  // An empty key mostly comes from a variable that is not set.
+  if (arguments.operands.at(0).empty() && arguments.get(kPrefixFlag)) {
+    return usage_error("the prefix is empty; to delete all keys, use: del --from-key ''");
+  }
   const KeyRange range = key_range(arguments);
   etcdserverpb::DeleteRangeRequest request;
   request.set_key(range.key);

@@ -59,6 +59,15 @@ Result<mirror::JobOptions> mirror_flags(const Arguments& arguments) {
   if ((given(kOwnerFlag) || given(kModeFlag)) && !names_directory(to))
     return usage_error("--owner and --mode have no effect, because --to names a cluster");
   const std::string& prefix = arguments.operands.at(0);
+  // One variable that is not set must not turn the whole destination into the copy.
+  const bool takes_all = !names_directory(to) && given(kDestPrefixFlag).value_or(prefix).empty();
+  if (takes_all && arguments.get(kReplaceFlag) && !(prefix.empty() && given(kDestPrefixFlag))) {
+    return usage_error(
+        "the prefix is empty, so --replace would delete all other keys of the destination. If you "
+        "mean that, " +
+        std::string(prefix.empty() ? "add --dest-prefix ''"
+                                   : "run del --from-key '' there, and leave out --replace"));
+  }
   return mirror::JobOptions{.copy = {.prefix = prefix,
                                      .dest_prefix = given(kDestPrefixFlag).value_or(prefix),
                                      .timeout = arguments.get(kCommandTimeoutFlag),
