@@ -64,7 +64,7 @@ class OnConclaved(Rig):
                 "tasks work videos": f"--limit 1 --until-empty -- {BIN}/conclave checkpoint put 1",
                 "tasks wait videos": "", "tasks list videos": "",
                 "rollout status upgrades": "", "override web": "a --weight 5", "override --host 10.0.0.7": "--weight 7",
-                "discover web": "", "services": "", "status": "", "register web": "127.0.0.1:80 --check true --drain 0 -- sleep 1"}.items():
+                "discover web": "", "services": "", "register web": "127.0.0.1:80 --check true --drain 0 -- sleep 1"}.items():
             self.do(*words(command, more))
         self.root("semaphore", "jobs", "--freeze", "--reason", "disks")
         operator = logins["silence add"].removeprefix("--user=").removesuffix(":secret")
@@ -80,7 +80,7 @@ class OnConclaved(Rig):
             self.until(command, (self.folder / file).exists)
             self.assertIn(text, (self.folder / file).read_text())
         reboot = json.dumps({"client_params": {"id": "h", "group": "upgrades"}}).encode()
-        for command, path, body, text in (("catalog", "/v1/health/service/web", None, "10.0.0.7"), ("console", "/", None, "OK"),
+        for command, path, body, text in (("catalog", "/v1/health/service/web", None, "10.0.0.7"),
                                           ("fleetlock --groups upgrades", "/v1/pre-reboot", reboot, "OK"),
                                           ("dns", "/health", None, "OK"), ("xds", "/health", None, "OK")):
             port = self.port()
@@ -113,16 +113,20 @@ class OnConclaved(Rig):
     def test_status_shows_only_the_queues_that_a_user_may_read(self) -> None:
         for name in "ab":
             self.root("tasks", "pause", name)
-        for commands, names in ((["status"], []), (["tasks list b"], ["b"]), (["tasks list"], ["a", "b"])):
+        for commands, names in ((["lock a"], []), (["tasks list b"], ["b"]), (["tasks list"], ["a", "b"])):
             shown = json.loads(self.output(self.user_for(*commands), "status", "-w", "json"))
             self.assertEqual([one["name"] for one in shown["queues"]], names)
+
+    def test_status_does_not_pass_for_a_user_who_may_read_nothing(self) -> None:
+        self.assertEqual(self.start(BIN / "conclave", "--endpoints", self.endpoints, self.user_for(), "status", output="screen").wait(), 2)
+        self.assertIn("this user may read no key", (self.folder / "screen").read_text())
 
     def test_a_further_grant_takes_nothing_away(self) -> None:
         self.do(self.user_for("register web", "discover web"), "override", "web", "a", "--weight=5")
 
     def test_a_wrong_line_grants_nothing(self) -> None:
         self.user_for()
-        for line in ("", "lock", "lock ''", "lock +elect", "elect +svc", "elect db --register", "lok x", "auth disable", "lock 'x\\"):
+        for line in ("", "lock", "lock ''", "lock +elect", "elect +svc", "elect db --register", "lok x", "auth disable", "status", "console", "lock 'x\\"):
             self.assertEqual(self.conclave("--user=root:secret", "role", "grant-permission", "u1", "--for", "lock good", "--for", line).wait(), 123, line)
         self.assertNotIn("good", self.root("role", "get", "u1"))
 

@@ -32,6 +32,12 @@ TEST(AccountRequests, APermissionIsForAKeyOrARange) {
   EXPECT_EQ(granted({"all", "a"}), "TYPE is read, write or readwrite, not \"all\"");
 }
 
+TEST(AccountRequests, APermissionForNoKeyIsAnError) {
+  EXPECT_TRUE(granted({"read", ""}).contains("would grant nothing"));
+  EXPECT_TRUE(granted({"read", "b", "b"}).contains("would grant nothing"));
+  EXPECT_TRUE(granted({"read", "b", "a"}).contains("would grant nothing"));
+}
+
 TEST(AccountRequests, WhatIsRevokedIsSaid) {
   const auto text = [](std::vector<std::string> words) {
     words.insert(words.begin(), {"revoke-permission", "dev"});

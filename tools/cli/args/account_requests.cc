@@ -10,6 +10,13 @@ Result<etcdserverpb::AuthRoleGrantPermissionRequest> grant_permission_request(
     const Arguments& arguments) {
   const std::span<const std::string> operands(arguments.operands);
   const KeyRange range = key_range(arguments, 2);
+  const bool has_end = !range.range_end.empty() && range.range_end != std::string(1, '\0');
+  if (range.key.empty() && range.range_end.empty()) {
+    return usage_error("KEY is empty, so this would grant nothing; for all keys, add --prefix");
+  }
+  if (has_end && range.range_end <= range.key) {
+    return usage_error("RANGE_END does not come after KEY, so this would grant nothing");
+  }
   etcdserverpb::AuthRoleGrantPermissionRequest request;
   request.set_name(operands[0]);
   authpb::Permission& permission = *request.mutable_perm();

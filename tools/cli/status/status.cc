@@ -148,7 +148,9 @@ StatusPart attention_part(const Model& model, std::int64_t now_ms) {
   const auto problems = std::ranges::count(findings, true, &Finding::is_problem);
   StatusPart part{problems == 0 ? "Nothing needs attention"
                                 : formatted("Needs attention: {}", problems)};
-  if (problems == 0 && model.rights.reads != model.rights.scope) {
+  if (problems == 0 && model.rights.reads.empty()) {
+    part.heading = "Whether anything needs attention is unknown, because this user may read no key";
+  } else if (problems == 0 && model.rights.reads != model.rights.scope) {
     part.heading += " among the keys that this user may read";
   }
   part.is_alarming = problems > 0;
@@ -382,7 +384,8 @@ int run_status(const Arguments& arguments) {
   const int status = print(status_output(*flags, model, session::wall_clock_ms()));
   if (status != 0) return status;
   if (const auto& error = model.error()) return fail(of_store(*error));
-  return model.cache.problems() == 0 ? 0 : kNeedsAttention;
+  // A check that can see nothing must not pass.
+  return model.cache.problems() == 0 && !model.rights.reads.empty() ? 0 : kNeedsAttention;
 }
 
 constexpr Flag kOverallStatusFlags[] = {
@@ -418,7 +421,8 @@ constexpr std::string_view kOverallStatusDetails =
     "A state that an operator asked for, such as a paused rollout, is only a note. So is a member "
     "that is unreachable while a rollout reboots its machine, and a problem that an operator has "
     "accepted with conclave silence add. Whatever you may not read is shown as unknown, with the "
-    "permission that you lack. A note names the other namespaces that are in use, whose problems "
+    "permission that you lack. If you may read no key at all, the command exits with status 2. A "
+    "note names the other namespaces that are in use, whose problems "
     "do not count.\n"
     "\n"
     "An election without candidates has no keys, and neither has a service without instances. "

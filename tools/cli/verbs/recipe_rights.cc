@@ -219,6 +219,11 @@ Result<std::vector<Right>> rights_of_line(const std::string& line, std::string k
   Needs needs{*command};
   row->collect(needs);
   if (needs.lacks_name) return usage_error("it needs the name of what it works on");
+  if (needs.rights.empty()) {
+    return usage_error(
+        "this would grant nothing, because the command shows whatever its user may read. To let "
+        "it see everything, run: conclave role grant-permission ROLE read '' --prefix");
+  }
   // The keys of the lock "+elect" would be those of all elections.
   const auto is_foreign = [](const Right& right) { return right.key.starts_with('+'); };
   if (((row->verb == "lock" || row->verb == "unlock") &&
