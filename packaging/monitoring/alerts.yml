@@ -66,6 +66,11 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} does not reach the store, so no alert of a recipe is current."}
+      - alert: ConclaveConsoleWithoutRights
+        expr: conclave_console_reads_all_keys == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "The user that scrapes {{ $labels.instance }} may not read all keys, so some alerts cannot fire."}
       # This also covers what has no rule of its own, such as a replica that could not take over.
       - alert: ConclaveProblem
         expr: conclave_problems > 0

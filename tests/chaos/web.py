@@ -77,7 +77,7 @@ class Web:
     def set_up_envoy(self) -> None:
         for host in self.bridges:
             line = self.manual.command("xds.md", "conclave xds")
-            host.enable("bridge", Unit(f"exec {line} --listen {host.address}:18000 --copy /var/lib/services"))
+            host.enable("bridge", Unit(f"exec {line} --listen {host.address}:18000 --trust-network --copy /var/lib/services"))
         line = self.manual.command("xds.md", "--envoy-listen 10.0.0.9:8000").replace("10.0.0.9:8000", f"{self.gateway.address}:{PORT}")
         for example, host in zip(("10.0.0.2:", "10.0.0.3:"), self.bridges):
             line = line.replace(example, f"{host.address}:")

@@ -227,6 +227,23 @@ class Command(ConsoleRig):
         member.send_signal(signal.SIGCONT)
         self.until("no problem", lambda: has_problems(0))
 
+    def test_the_metrics_report_no_health_that_the_console_cannot_see(self) -> None:
+        def metrics(login: bytes) -> str:
+            return ask(self.console_port, "/metrics", Authorization="Basic " + base64.b64encode(login).decode())[1]
+        self.put_all({"+svc/web/a/instance": fields(address="10.0.0.1:80", status="up")})
+        for line in ["user add root:secret", "user add ann:hidden", "role add ops", "user grant-role ann ops",
+                     "role grant-permission ops read +svc/ --prefix", "auth enable"]:
+            self.do(*line.split())
+        self.start_console()
+        self.until("ann's metrics", lambda: "\nconclave_console_reads_all_keys 0\n" in metrics(b"ann:hidden"))
+        self.assertNotIn("\nconclave_problems ", metrics(b"ann:hidden"))
+        self.until("root's metrics", lambda: "\nconclave_problems 0\n" in metrics(b"root:secret"))
+        self.assertIn('conclave_service_available_instances{name="web"} 1', metrics(b"root:secret"))
+        for member in self.members.values():
+            member.kill()
+        self.until("the outage", lambda: "\nconclave_console_reaches_store 0\n" in metrics(b"root:secret"))
+        self.assertNotIn('name="web"', metrics(b"root:secret"))
+
     def test_the_release_of_a_member_and_the_expiry_of_a_detached_lock_are_shown(self) -> None:
         self.do("lock", "deploy", "--detach", "--ttl", "90m")
         self.assertRegex(self.output("status"), "deploy .*, expires in 1 h")

@@ -26,6 +26,8 @@ tests:
       - {series: 'conclave_missing_peer_links{instance="sick"}', values: 1x120}
       - {series: 'conclave_missing_peer_links{instance="healthy"}', values: 0x118 1 1}
       - {series: 'conclave_console_reaches_store{instance="sick"}', values: 0x120}
+      - {series: 'conclave_console_reads_all_keys{instance="sick"}', values: 0x120}
+      - {series: 'conclave_console_reads_all_keys{instance="healthy"}', values: 1x120}
       - {series: 'conclave_election_has_leader{instance="sick"}', values: 0x120}
       - {series: 'conclave_election_has_leader{instance="healthy"}', values: 1x118 0 1}
       - {series: 'conclave_service_available_instances{instance="sick"}', values: 0x120}
@@ -46,7 +48,7 @@ tests:
     promql_expr_test:
       - expr: count by (instance) (ALERTS{alertstate="firing"})
         eval_time: 2h
-        exp_samples: [{labels: '{instance="sick"}', value: 20}]
+        exp_samples: [{labels: '{instance="sick"}', value: 21}]
   - interval: 1m
     input_series:
       - {series: 'conclave_raft_leader{cluster_id="split",member_id="a"}', values: 1x10}

@@ -1,4 +1,5 @@
-"""Who gets in without a login: the server, the proxy and the console, as their own machine and another one see them."""
+"""Who gets in without a login: the server, the proxy, the console and the adapters, as their own machine and another one see them."""
+import pathlib
 import subprocess
 import time
 import unittest
@@ -77,6 +78,14 @@ class Server(TwoMachines):
         for host in HERE, HERE_V6:
             self.expect_refusal(self.ask(self.there, f"{host}:2379", "get", "key"))
 
+    def test_in_the_image_only_loopback_is_this_machine(self) -> None:
+        """A rootless engine forwards a published port from the container's own address."""
+        lines = (pathlib.Path(__file__).resolve().parents[3] / "Containerfile").read_text().partition("AS image")[2].splitlines()
+        variables = [word for line in lines if line.startswith("ENV ") for word in line.split()[1:]]
+        self.start(*self.here.enter, "env", *variables, BIN / "conclaved", "--data-dir", "data")
+        self.until("a store", lambda: self.conclave("put", "key", "private").wait() == 0)
+        self.expect_refusal(self.ask(self.here, f"{HERE}:2379", "get", "key"))
+
     def test_a_demanded_certificate_counts_only_on_its_own_port(self) -> None:
         self.serve(f"http://0.0.0.0:2379,https://{HERE}:2479,http://{HERE}:2479", *self.make_certificate(), "--trusted-ca-file", "cert")
         self.assertEqual(self.ask(self.there, f"https://{HERE}:2479", "--cacert", "cert", "--cert", "cert", "--key", "key", "get", "key")[0], 0)
@@ -140,9 +149,22 @@ class Console(TwoMachines):
         for path in "health", "metrics":
             self.assertEqual(self.curl(self.there, f"http://{HERE}:2390/{path}")[0], 200, path)
         self.enable_login()
-        self.until("the demand to log in", lambda: self.visit(self.there, 2390)[0] == 401)
-        answer = self.curl(self.there, f"http://{HERE}:2390/api/login", "-H", "Content-Type: application/json", "-d", '{"user":"root","password":"secret"}')
-        self.assertIn("private", self.visit(self.there, 2390, "-H", "X-Conclave-Session: " + answer[1].split('"')[3])[1])
+        self.until("the demand for TLS", lambda: "only over TLS" in self.curl(self.there, f"http://{HERE}:2390/")[1])
+        self.assertEqual(self.log_in(self.there, f"http://{HERE}:2390")[0], 403)
+        self.assertEqual(self.log_in(self.here, f"http://{HERE}:2390")[0], 200)
+
+    def log_in(self, host: Host, url: str, *words: str) -> tuple[int, str]:
+        return self.curl(host, f"{url}/api/login", *words, "-H", "Content-Type: application/json", "-d", '{"user":"root","password":"secret"}')
+
+    def test_another_machine_logs_in_over_tls_or_a_trusted_network(self) -> None:
+        self.serve("http://127.0.0.1:2379")
+        self.enable_login()
+        self.open_console(2390, *self.make_certificate())
+        self.open_console(2391, "--trust-network")
+        for scheme, port in ("https", 2390), ("http", 2391):
+            self.until("the demand to log in", lambda port=port, scheme=scheme: self.visit(self.there, port, "--cacert", "cert", scheme=scheme)[0] == 401)
+            token = self.log_in(self.there, f"{scheme}://{HERE}:{port}", "--cacert", "cert")[1].split('"')[3]
+            self.assertIn("private", self.visit(self.there, port, "--cacert", "cert", "-H", f"X-Conclave-Session: {token}", scheme=scheme)[1])
 
     def test_the_operator_can_let_others_in(self) -> None:
         self.serve("http://127.0.0.1:2379")
@@ -152,6 +174,54 @@ class Console(TwoMachines):
         for port in 2390, 2391:
             self.until("a console", lambda port=port: "private" in self.visit(self.there, port)[1])
         self.until("a console", lambda: "private" in self.visit(self.there, 2392, "--cacert", "cert", "--cert", "cert", "--key", "key", scheme="https")[1])
+
+
+class Adapters(TwoMachines):
+    CERTIFICATE = ("--cacert", "cert", "--cert", "cert", "--key", "key")
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.serve("http://127.0.0.1:2379")
+        self.do("rollout", "start", "default")
+        # A gRPC message that asks for Envoy's clusters.
+        kind = b"type.googleapis.com/envoy.config.cluster.v3.Cluster"
+        (self.folder / "request").write_bytes(b"\0" + (len(kind) + 2).to_bytes(4, "big") + bytes([4 << 3 | 2, len(kind)]) + kind)
+
+    def is_served(self, host: Host, verb: str, url: str, *words: str) -> bool:
+        if verb == "catalog":
+            return self.curl(host, f"{url}/v1/catalog/services", *words)[0] == 200
+        if verb == "fleetlock":
+            return self.curl(host, f"{url}/v1/pre-reboot", *words, "-H", "fleet-lock-protocol: true",
+                             "-d", '{"client_params":{"id":"a","group":"default"}}')[0] == 200
+        headers = self.curl(host, f"{url}/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources", *words,
+                            "--http2-prior-knowledge", "-H", "Content-Type: application/grpc", "-H", "TE: trailers",
+                            "--data-binary", "@request", "-D", "-", "-o", "answer")[1]
+        return "grpc-status: 0" in headers
+
+    def expect_served(self, host: Host, verb: str, url: str, *words: str) -> None:
+        self.until(f"an answer of {verb} at {url}", lambda: self.is_served(host, verb, url, *words))
+
+    def test_another_machine_needs_a_certificate_or_a_trusted_network(self) -> None:
+        tls = self.make_certificate()
+        for port, verb in (3000, "catalog"), (3010, "fleetlock"), (3020, "xds"):
+            for offset, flags in enumerate(([], tls, [*tls, "--trusted-ca-file", "cert"], ["--trust-network"])):
+                self.conclave(verb, "--listen", f":{port + offset}", *flags)
+            for url in f"http://{HERE}:{port}", f"https://{HERE}:{port + 1}":
+                self.expect_served(self.here, verb, url, "--cacert", "cert")
+                self.assertFalse(self.is_served(self.there, verb, url, "--cacert", "cert"), url)
+            self.expect_served(self.there, verb, f"https://{HERE}:{port + 2}", *self.CERTIFICATE)
+            self.expect_served(self.there, verb, f"http://{HERE}:{port + 3}")
+        self.until("the refusals in the log", lambda: (self.folder / "log").read_text().count("serves only its own machine") == 6)
+        for port in 3000, 3010:
+            for path in "health", "metrics":
+                self.assertEqual(self.curl(self.there, f"http://{HERE}:{port}/{path}")[0], 200, path)
+
+    def test_the_agents_token_is_a_login_to_the_catalog(self) -> None:
+        (self.folder / "token").write_text("secret\n")
+        self.conclave("catalog", "--listen", ":8500", "--agent", "agent", "--agent-token-file", "token")
+        self.expect_served(self.here, "catalog", f"http://{HERE}:8500")
+        self.assertFalse(self.is_served(self.there, "catalog", f"http://{HERE}:8500"))
+        self.assertTrue(self.is_served(self.there, "catalog", f"http://{HERE}:8500", "-H", "X-Consul-Token: secret"))
 
 
 class OnLoopback(Rig):

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "conclave/catalog/agent/front.h"
+#include "conclave/catalog/agent/routes.h"
 #include "conclave/catalog/catalog.h"
 #include "conclave/http/directory_source.h"
 #include "conclave/http/refusal_log.h"
@@ -124,12 +125,23 @@ void discard_damaged_copy(const ServeOptions& options, std::string_view key_name
   std::filesystem::remove(path, ignored);
 }
 
+// The agent's token is the only login that the catalog has.
+std::optional<http::Response> refusal_of(const ServeOptions& options,
+                                         const http::Request& request) {
+  if (!http::is_stranger(options.listener, request.peer_ip)) return std::nullopt;
+  if (options.agent && !options.agent->token.empty()) {
+    return refuse_stranger(request, options.agent->token);
+  }
+  return http::text_response(403, http::kStrangerRefusal);
+}
+
 }  // namespace
 
 Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop) {
   Bridge bridge(options.catalog, options.log);
   std::unique_ptr<AgentDriver> agent;
   std::optional<AgentFront> front;
+  http::RefusalLog refusals(options.log.warn);
   http::DirectorySource source(options.log, [&agent](MetricsText& text) {
     if (agent) agent->add_metrics(text);
   });
@@ -149,6 +161,10 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
     discard_damaged_copy(options, store.key_namespace());
   }
   const auto handle = [&](const http::Request& request, const http::Reply& reply) {
+    if (std::optional<http::Response> refusal = refusal_of(options, request)) {
+      refusals.add(BootClock::now(), request, *refusal);
+      return reply.send(*std::move(refusal));
+    }
     if (!front || !front->handle(request, reply)) bridge.handle(request, reply);
   };
   const Result<void> started =

@@ -16,6 +16,7 @@
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/text.h"
+#include "conclave/http/refusal_log.h"
 #include "conclave/http/thread_pool.h"
 #include "conclave/machine/actions.h"
 #include "conclave/rollout/plan/windows.h"
@@ -324,10 +325,15 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
     text.gauge("conclave_fleetlock_reaches_store", "1 while the store answers.",
                health.serves ? 1 : 0);
   };
-  Result<void> started =
-      server.start(http::with_monitoring(server, {[&health] { return health; }, add_metrics},
-                                         std::bind_front(&Bridge::handle, &bridge)),
-                   server_refusal);
+  http::RefusalLog refusals(options.log.warn);
+  const auto handle = [&](const http::Request& request, const http::Reply& reply) {
+    if (!http::is_stranger(options.listener, request.peer_ip)) return bridge.handle(request, reply);
+    refusals.add(BootClock::now(), "a request from " + request.peer_ip, http::kStrangerRefusal);
+    reply.send(error_response(403, "forbidden", http::kStrangerRefusal));
+  };
+  Result<void> started = server.start(
+      http::with_monitoring(server, {[&health] { return health; }, add_metrics}, handle),
+      server_refusal);
   if (started) options.log.inform("serves FleetLock on " + server.url().text());
   // Without the store no permit can be given, so /health tells whether it answers.
   for (bool answered = true; started && !stop.stop_requested();

@@ -18,6 +18,7 @@
 #include <sys/socket.h>
 
 #include "conclave/base/os/acceptor.h"
+#include "conclave/base/os/this_machine.h"
 #include "conclave/http/connection.h"
 
 namespace conclave::http {
@@ -496,6 +497,11 @@ void Server::stop() {
 
 void Server::add_metrics(MetricsText& text) const {
   loop_->add_metrics(text);
+}
+
+bool is_stranger(const ServerOptions& options, const std::string& peer_ip) {
+  const bool demands_certificate = options.tls && options.tls->require_client_certificate;
+  return !options.trusts_network && !demands_certificate && !is_this_machine(peer_ip);
 }
 
 }  // namespace conclave::http

@@ -45,7 +45,16 @@ struct ServerOptions {
   // The TLS files are reloaded when they change. With TLS, the process must ignore SIGPIPE.
   std::optional<tls::Files> tls{};
   Limits limits{};
+  bool trusts_network = false;  // if true, is_stranger() is false for everybody
 };
+
+// Whether a client is on another machine, and has been let in neither by a certificate nor by
+// `trusts_network`. The server does not ask this, so that it serves health and metrics to all.
+bool is_stranger(const ServerOptions& options, const std::string& peer_ip);
+// What a bridge answers to a stranger.
+inline constexpr char kStrangerRefusal[] =
+    "this adapter serves only its own machine. To let other machines in, demand certificates with "
+    "--trusted-ca-file, or start it with --trust-network";
 
 // A handle for sending the response to one request. All copies refer to the same request. If the
 // last copy is destroyed before a response is sent, the client gets status 500.

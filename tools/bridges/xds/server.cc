@@ -16,6 +16,7 @@
 
 #include "conclave/base/os/host_lookups.h"
 #include "conclave/base/os/stop.h"
+#include "conclave/base/os/this_machine.h"
 #include "conclave/http/directory_source.h"
 #include "conclave/http/refusal_log.h"
 #include "conclave/listener/library.h"
@@ -118,6 +119,13 @@ class PeerSockets {
     sockets_[known] = socket;
   }
 
+  // Empty: the peer is unknown.
+  std::string ip_of(const std::string& peer) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = sockets_.find(peer);
+    return found == sockets_.end() ? "" : peer_ip_of(found->second);
+  }
+
   // All that the system has received on it; nullopt: the peer is unknown.
   std::optional<std::uint64_t> received_bytes(const std::string& peer) const {
     const std::lock_guard lock(mutex_);
@@ -184,12 +192,14 @@ class XdsServer {
     thread_.join();
   }
 
-  Result<void> bind(Url url, const std::optional<tls::Files>& tls) {
-    url.scheme = tls ? "https" : "http";
+  Result<void> bind(const http::ServerOptions& options) {
+    options_ = options;
+    Url url = options.url;
+    url.scheme = options.tls ? "https" : "http";
     listener::keep_grpc_initialised();
     grpc::ServerBuilder builder;
     set_limits(builder);
-    tls_ = tls.value_or(tls::Files());
+    tls_ = options.tls.value_or(tls::Files());
     auto ports = listener::Listener::open({url}, tls_, builder, kReservedDescriptors);
     if (!ports) return ports.error();
     ports_ = *std::move(ports);
@@ -307,6 +317,11 @@ class XdsServer {
 
   void on_accepted(Call& call) {
     expect_call();
+    if (http::is_stranger(options_, sockets_.ip_of(call.context.peer()))) {
+      refusals_.add(BootClock::now(), "a call from " + call.context.peer(), http::kStrangerRefusal);
+      end(call, {grpc::PERMISSION_DENIED, http::kStrangerRefusal});
+      return write(call);
+    }
     if (call.context.method() != kAdsPath) {
       const std::string why =
           "conclave xds serves only StreamAggregatedResources of version 3: ADS, state of "
@@ -380,6 +395,7 @@ class XdsServer {
     }
   }
 
+  http::ServerOptions options_;
   tls::Files tls_;
   PeerSockets sockets_;
   grpc::AsyncGenericService service_;
@@ -423,8 +439,7 @@ void add_xds_metrics(MetricsText& text, const AdsCounts& counts) {
 
 Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop) {
   XdsServer server;
-  if (Result<void> bound = server.bind(options.listener.url, options.listener.tls); !bound)
-    return bound;
+  if (Result<void> bound = server.bind(options.listener); !bound) return bound;
   http::DirectorySource source(
       options.log, [&server](MetricsText& text) { add_xds_metrics(text, server.counts()); });
   if (Result<void> good = source.serve_monitor(options.metrics_url); !good) return good;

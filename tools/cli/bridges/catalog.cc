@@ -102,6 +102,7 @@ constexpr Flag kCatalogFlags[] = {
     kCertFileRow,
     kKeyFileRow,
     kTrustedCaFileRow,
+    kTrustNetworkRow,
     {kQuietFlag, {.letter = 'q', .help = "print nothing but errors"}},
 };
 

@@ -45,6 +45,7 @@ constexpr Flag kFleetLockFlags[] = {
     kCertFileRow,
     kKeyFileRow,
     kTrustedCaFileRow,
+    kTrustNetworkRow,
     {kQuietFlag, {.letter = 'q', .help = "print nothing but errors"}},
 };
 
@@ -66,7 +67,8 @@ constexpr Verb kFleetLockRows[] = {
     {.name = "fleetlock",
      .summary = "give permits to reboot by the FleetLock protocol",
      .details = kFleetLockDetails,
-     .example = "  conclave fleetlock --listen 10.0.0.2:3333 --groups default,workers",
+     .example =
+         "  conclave fleetlock --listen 10.0.0.2:3333 --trust-network --groups default,workers",
      .flags = kFleetLockFlags,
      .run = run_fleetlock},
 };

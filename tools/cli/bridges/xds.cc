@@ -30,6 +30,7 @@ constexpr Flag kXdsFlags[] = {
     kCertFileRow,
     kKeyFileRow,
     kTrustedCaFileRow,
+    kTrustNetworkRow,
     kCopyRow,
     kKeepMissingRow,
     {kBootstrapFlag,
@@ -147,7 +148,7 @@ constexpr Verb kXdsRows[] = {
     {.name = "xds",
      .summary = "serve the services to Envoy and to gRPC clients",
      .details = kXdsDetails,
-     .example = "  conclave xds --listen 10.0.0.2:18000 --listen-metrics 10.0.0.2:18001\n"
+     .example = "  conclave xds --listen 10.0.0.2:18000 --trust-network --listen-metrics :18001\n"
                 "  conclave xds --listen 10.0.0.2:18000,10.0.0.3:18000 --bootstrap envoy\n"
                 "  conclave xds --listen 10.0.0.2:18000 --bootstrap grpc --zone rack-1",
      .flags = kXdsFlags,

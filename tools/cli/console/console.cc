@@ -18,7 +18,6 @@ namespace {
 
 constexpr BooleanFlag kReadOnlyFlag{"read-only"};
 constexpr BooleanFlag kAllowActionsFlag{"allow-actions"};
-constexpr BooleanFlag kTrustNetworkFlag{"trust-network"};
 constexpr ListFlag kOriginFlag{"origin"};
 constexpr TextFlag kTitleFlag{"title"};
 constexpr TextFlag kColorFlag{"color"};
@@ -49,6 +48,7 @@ Result<console::AccessRules> console_access(const Arguments& arguments, const st
       .hosts = {host},
       .listens_on_loopback = is_loopback(host),
       .admits_network = arguments.get(kTrustNetworkFlag) || arguments.has(kTrustedCaFileFlag),
+      .has_tls = arguments.has(kCertFileFlag),
       .read_only = arguments.get(kReadOnlyFlag),
       .allows_anonymous = arguments.get(kAllowActionsFlag)};
   if (!rules.listens_on_loopback) rules.hosts.push_back(HolderInfo::of_this_process("").host);
@@ -148,7 +148,8 @@ constexpr Flag kConsoleFlags[] = {
     {kReadOnlyFlag,
      {.help = "let visitors look, but not change anything", .excludes = "allow-actions"}},
     {kTrustNetworkFlag,
-     {.help = "let other machines look without a login; also CONCLAVE_TRUST_NETWORK=true"}},
+     {.help = "let other machines log in without TLS, or look if the cluster has no login; also "
+              "CONCLAVE_TRUST_NETWORK=true"}},
     {kAllowActionsFlag,
      {.help = "let visitors act without a login, even if --listen is not a loopback address"}},
     {kOriginFlag,
@@ -177,7 +178,8 @@ constexpr std::string_view kConsoleDetails =
     "meanwhile.\n"
     "\n"
     "If the cluster has authentication enabled, visitors log in as its users and have those users' "
-    "permissions. Each visitor needs a password, even if the console has a certificate. Without "
+    "permissions. Each visitor needs a password, even if the console has a certificate. A visitor "
+    "on another machine can log in only if you give --cert-file or --trust-network. Without "
     "authentication, the console serves only its own machine, unless you give --trust-network or "
     "--trusted-ca-file. Visitors can then act only if --listen is a loopback address or you give "
     "--allow-actions.\n"

@@ -22,9 +22,10 @@ Result<Url> listen_url(const Arguments& arguments, TextFlag flag) {
 Result<http::ServerOptions> listener_options(const Arguments& arguments) {
   const Result<Url> url = listen_url(arguments);
   if (!url) return url.error();
+  const bool trusts_network = arguments.get(kTrustNetworkFlag);
   if (!arguments.has(kCertFileFlag) && !arguments.has(kKeyFileFlag) &&
       !arguments.has(kTrustedCaFileFlag)) {
-    return http::ServerOptions{.url = *url};
+    return http::ServerOptions{.url = *url, .trusts_network = trusts_network};
   }
   tls::Files files{.certificate = arguments.get(kCertFileFlag),
                    .private_key = arguments.get(kKeyFileFlag),
@@ -38,7 +39,8 @@ Result<http::ServerOptions> listener_options(const Arguments& arguments) {
   }
   if (files.require_client_certificate) files.revocations = std::make_shared<tls::RevocationGate>();
   files.on_refused = [](const std::string& why) { say(why); };
-  return http::ServerOptions{.url = *url, .tls = std::move(files)};
+  return http::ServerOptions{
+      .url = *url, .tls = std::move(files), .trusts_network = trusts_network};
 }
 
 Result<std::optional<Url>> metrics_url(const Arguments& arguments) {

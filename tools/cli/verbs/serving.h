@@ -28,13 +28,17 @@ inline constexpr TextFlag kTrustedCaFileFlag{"trusted-ca-file", ValueKind::path}
 inline constexpr Flag kTrustedCaFileRow{
     kTrustedCaFileFlag,
     {.help = "PEM file: serve only clients with a certificate of this authority"}};
+inline constexpr BooleanFlag kTrustNetworkFlag{"trust-network"};
+inline constexpr Flag kTrustNetworkRow{
+    kTrustNetworkFlag,
+    {.help = "serve other machines that have no certificate; also CONCLAVE_TRUST_NETWORK=true"}};
 // A verb whose own protocol is not HTTP needs this flag to serve /health and /metrics.
 inline constexpr TextFlag kListenMetricsFlag{"listen-metrics", ValueKind::word};
 inline constexpr Flag kListenMetricsRow{kListenMetricsFlag,
                                         {.help = "HOST:PORT for /health and /metrics"}};
 
-// Reads --listen and the three TLS flags. ":PORT" means all IPv4 addresses, and port 0 lets the
-// system choose a port. Errors: invalid_argument, naming the flag.
+// Reads --listen, --trust-network and the three TLS flags. ":PORT" means all IPv4 addresses, and
+// port 0 lets the system choose a port. Errors: invalid_argument, naming the flag.
 Result<http::ServerOptions> listener_options(const Arguments& arguments);
 // These functions parse --listen and --listen-metrics. Errors: invalid_argument.
 Result<Url> listen_url(const Arguments& arguments, TextFlag flag = kListenFlag);

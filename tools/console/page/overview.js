@@ -24,11 +24,12 @@ function findingRow(finding) {
 function attention(page, problems) {
   const isStale = state.frame?.trouble || state.offline;
   const seesAll = Object.keys(state.frame?.unknown ?? {}).length === 0;
+  const isSure = seesAll && !isStale;
   const calm = seesAll ? "Nothing needs attention" : "Nothing needs attention among the keys that you see";
   return h("section.card.attention", null,
     problems > 0
       ? h("header", null, h("h2", null, "Needs attention", h("span.count", null, number(problems))))
-      : h("header.calm", null, h("span.sign", { class: isStale ? "warn" : "good" }, icon(isStale ? "info" : "good")),
+      : h("header.calm", null, h("span.sign", { class: isSure ? "good" : "warn" }, icon(isSure ? "good" : "info")),
         h("h2", null, isStale ? "Nothing needed attention when the cluster last answered" : calm)),
     page.findings.map(findingRow),
     more(page.findings.length, page.total));
@@ -38,7 +39,8 @@ function attention(page, problems) {
 function tile(section, count) {
   const problems = state.frame?.problems[section] ?? 0;
   const unknown = state.frame?.unknown[section];
-  const note = unknown ? (count > 0 ? "Any others are unknown" : "Unknown") : count > 0 ? "No problems" : "None";
+  const known = unknown ? (count > 0 ? "Any others are unknown" : "Unknown") : count > 0 ? "No problems" : "None";
+  const note = state.frame?.trouble || state.offline ? "Unknown at present" : known;
   return h("a.card.tile", { href: link({ view: section }), title: unknown && capital(unknown) },
     h("span.tile-name", null, icon(section), capital(section)),
     h("b", null, unknown && count === 0 ? "?" : number(count)),

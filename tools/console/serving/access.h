@@ -18,6 +18,7 @@ struct AccessRules {
   std::vector<std::string> origins{};
   bool listens_on_loopback = true;
   bool admits_network = false;  // if true, other machines may view the console without a login
+  bool has_tls = false;         // if true, other machines may log in even without that
   bool read_only = false;
   bool allows_anonymous = false;  // if true, actions need no login even on a non-loopback address
 };

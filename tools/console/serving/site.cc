@@ -42,6 +42,9 @@ constexpr const char* kOnlyThisMachine =
     "this console serves only its own machine, because the cluster has no login. To let other "
     "machines in, run `conclave auth enable`, demand certificates with --trusted-ca-file, or start "
     "the console with --trust-network";
+constexpr const char* kPasswordNeedsTls =
+    "this console takes a password from another machine only over TLS. Start it with --cert-file "
+    "and --key-file, or with --trust-network";
 
 // Not a cookie: a browser would send that to every port of the host, and by itself.
 std::string_view token_in(const http::Request& request) {
@@ -241,13 +244,21 @@ void add_lock_metrics(MetricsText& text, const Model& model) {
 
 // The state of the recipes, for alerts.
 void add_recipe_metrics(MetricsText& text, const Model& model) {
-  text.gauge("conclave_console_reaches_store", "0 while the other metrics are old or missing.",
-             model.is_loaded && !model.error() ? 1 : 0);
+  const bool is_current = model.is_loaded && !model.error();
+  text.gauge("conclave_console_reaches_store", "0 while the metrics of the recipes are missing.",
+             is_current ? 1 : 0);
+  const bool reads_all = model.rights.reads == model.rights.scope;
+  text.begin("conclave_console_reads_all_keys", "gauge",
+             "0 if this user may not read all keys, so that problems can go unnoticed.");
+  if (is_current) text.add({}, reads_all ? 1 : 0);
   // A store that has not answered yet is a problem, too.
   const std::int64_t problems =
       std::max<std::int64_t>(model.cache.problems(), model.is_loaded ? 0 : 1);
-  text.gauge("conclave_problems", "Problems that `conclave status` would list.",
-             static_cast<double>(problems));
+  text.begin("conclave_problems", "gauge", "Problems that `conclave status` would list.");
+  // A count of 0 would vouch for what this user may not see.
+  if (problems > 0 || (reads_all && !model.cache.state().cluster.is_partly_unknown())) {
+    text.add({}, static_cast<double>(problems));
+  }
   text.begin(
       "conclave_silenced", "gauge",
       "For each silence that mutes alerts: how much it covers now; 0: the problem is absent.");
@@ -262,6 +273,7 @@ void add_recipe_metrics(MetricsText& text, const Model& model) {
   for (const auto& [section, recipe] : kRecipes) {
     for (std::size_t index = 0; index < recipe.gauges.size(); ++index) {
       text.begin(recipe.gauges[index].name, "gauge", recipe.gauges[index].help);
+      if (!is_current) continue;
       for (const auto& [name, item] : model.cache.state()[section]) {
         // Two names that are no UTF-8 must not become the same label.
         const std::string label = page_text(name);
@@ -314,8 +326,12 @@ class Site {
       return send_protected(reply, *std::move(refusal));
     }
     const bool is_stranger = !options_.access.admits_network && !is_this_machine(request.peer_ip);
-    if (is_stranger && !is("GET", "/metrics") && lacks_login()) {
-      return send_protected(reply, http::text_response(403, kOnlyThisMachine));
+    if (is_stranger && !is("GET", "/metrics")) {
+      if (lacks_login()) return send_protected(reply, http::text_response(403, kOnlyThisMachine));
+      // The page is refused too, so that nobody types a password into it.
+      if (!options_.access.has_tls) {
+        return send_protected(reply, http::text_response(403, kPasswordNeedsTls));
+      }
     }
     if (is("GET", "/")) return send_protected(reply, file_answer("index.html"));
     if (is("GET", "") && folder.ends_with("/assets/"))
