@@ -18,8 +18,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "conclave/base/check.h"
 #include "conclave/base/os/resolver.h"
+#include "conclave/base/os/resources.h"
 #include "conclave/base/text/format.h"
 
 namespace conclave {
@@ -155,19 +155,19 @@ Result<void> Acceptor::start(Take take, OnShortage on_shortage) {
   for (const int listener : listeners_) {
     if (listen(listener, SOMAXCONN) != 0) return failure(errno);
   }
-  stop_fd_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  CONCLAVE_CHECK(stop_fd_ >= 0, "no file descriptor is left to stop a thread with");
-  thread_ = std::thread(
-      [this, take = std::move(take), tell = std::move(on_shortage)] { run(take, tell); });
-  return {};
+  return try_to_start([&] {
+    stop_fd_ = needed_descriptor(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+    thread_ = std::thread(
+        [this, take = std::move(take), tell = std::move(on_shortage)] { run(take, tell); });
+  });
 }
 
 void Acceptor::stop() {
   if (thread_.joinable()) {
     eventfd_write(stop_fd_, 1);
     thread_.join();
-    close(std::exchange(stop_fd_, -1));
   }
+  if (stop_fd_ >= 0) close(std::exchange(stop_fd_, -1));
   // Remove the file before closing the socket: afterwards a new server may already have replaced it
   // with its own.
   if (url_.is_local() && !listeners_.empty() &&

@@ -5,12 +5,12 @@
 #include <cstddef>
 #include <deque>
 #include <mutex>
-#include <system_error>
 #include <thread>
 #include <utility>
 
 #include "conclave/base/os/condition_variable.h"
 #include "conclave/base/os/resolver.h"
+#include "conclave/base/os/resources.h"
 
 namespace conclave {
 
@@ -42,15 +42,15 @@ struct HostLookups::Shared {
       answered.notify_all();
     };
     std::jthread rival;
-    try {
+    // Without a thread, one lookup has to do.
+    static_cast<void>(try_to_start([&] {
       rival = std::jthread([&] {
         std::unique_lock lock(mutex);
         if (answered.wait_for(lock, {}, kIpv6Patience, [&] { return is_answered; })) return;
         lock.unlock();
         if (auto addresses = resolve_ipv4_host(host, port, flags)) answer(std::move(addresses));
       });
-    } catch (const std::system_error&) {  // NOLINT(bugprone-empty-catch): one lookup has to do
-    }
+    }));
     answer(resolve_host(host, port, flags));
   }
 
@@ -79,13 +79,13 @@ HostLookups::~HostLookups() {
 
 void HostLookups::ask(std::string host, bool is_urgent) {
   const std::lock_guard lock(shared_->mutex);
-  try {
-    if (shared_->threads < Shared::kThreadsMax) {
-      std::thread([shared = shared_] { shared->work(); }).detach();
-      ++shared_->threads;
-    }
-  } catch (const std::system_error& no_thread) {
-    shared_->answers.push_back({host, Error{Errc::io, no_thread.what()}, BootClock::now()});
+  const Result<void> started = try_to_start([this] {
+    if (shared_->threads >= Shared::kThreadsMax) return;
+    std::thread([shared = shared_] { shared->work(); }).detach();
+    ++shared_->threads;
+  });
+  if (!started) {
+    shared_->answers.push_back({host, started.error(), BootClock::now()});
     shared_->answered.notify_all();
     return;
   }

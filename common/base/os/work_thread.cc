@@ -2,9 +2,11 @@
 
 #include <utility>
 
+#include "conclave/base/os/signal_mask.h"
+
 namespace conclave {
 
-WorkThread::WorkThread() : thread_([this] { run(); }) {}
+WorkThread::WorkThread() : thread_(thread_without_signals<std::thread>([this] { run(); })) {}
 
 WorkThread::~WorkThread() {
   stop();
