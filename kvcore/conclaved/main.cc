@@ -21,6 +21,7 @@
 #include "conclave/api/server_name.h"
 #include "conclave/base/os/fingerprint.h"
 #include "conclave/base/os/program_start.h"
+#include "conclave/base/os/resources.h"
 #include "conclave/base/os/this_machine.h"
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/base/text/display.h"
@@ -54,8 +55,6 @@ int complain(const Error& error, ExitStatus status = kCannotServe) {
 // Passes the first failure of the node from the node's thread to the main thread.
 class FailureMail {
  public:
-  FailureMail() { CONCLAVE_CHECK(event_.valid(), "eventfd"); }
-
   void post(const Error& error) {
     {
       const std::lock_guard lock(mutex_);
@@ -70,7 +69,7 @@ class FailureMail {
   int event_fd() const { return event_.get(); }
 
  private:
-  const UniqueFd event_{eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+  const UniqueFd event_{needed_descriptor(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))};
   std::mutex mutex_;
   std::optional<Error> error_;
 };
@@ -95,9 +94,7 @@ int take_signals() {
   // A write beyond the limit of a file's size then fails with an error, like any other failed
   // write.
   sigaction(SIGXFSZ, &ignore, nullptr);
-  const int fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
-  CONCLAVE_CHECK(fd >= 0, "signalfd");
-  return fd;
+  return needed_descriptor(signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
 }
 
 // Each connection needs a file descriptor, and clients have to wait when there is none left.
@@ -409,6 +406,7 @@ int serve(Config config, int signal_fd) {
 int main(int argc, char** argv, char** envp) {
   using namespace conclave::server;  // NOLINT: the program's own names
   conclave::serve_as_first_process();
+  conclave::exit_on_shortage("conclaved");
   const int signal_fd = take_signals();
   // Debian's gRPC searches for deadlocks in every lock, which costs a tenth of a call.
   conclave::client::turn_off_deadlock_search();

@@ -6,6 +6,7 @@
 #include <thread>
 #include <utility>
 
+#include "conclave/base/os/resources.h"
 #include "conclave/base/os/signal_mask.h"
 #include "conclave/front/front.h"
 #include "conclave/node/node.h"
@@ -31,6 +32,11 @@ struct EmbeddedServer::Impl {
 // The server's threads inherit a mask that blocks all signals. Loading the store can take long, so
 // the caller's own thread does not get that mask meanwhile.
 Result<EmbeddedServer> EmbeddedServer::start(EmbeddedOptions options) {
+  constexpr int kThreads = 10;  // and one for each address
+  constexpr int kDescriptors = 16;
+  const int addresses = static_cast<int>(options.listen_urls.size());
+  const Result<void> spare = check_spare(kThreads + addresses, kDescriptors + (2 * addresses));
+  if (!spare) return spare.error();
   std::packaged_task task([&options] { return Impl::start(std::move(options)); });
   thread_without_signals<std::thread>(std::ref(task)).join();
   return task.get_future().get();

@@ -50,9 +50,9 @@ struct EmbeddedOptions {
 class EmbeddedServer {
  public:
   // Blocks until the stored state is loaded and the server listens. Errors: invalid_argument (a
-  // malformed URL), io (the directory or the address cannot be used), unavailable (another process
-  // has the directory), corrupt (stored bytes are damaged; nothing was changed). Nothing runs or
-  // listens after an error.
+  // malformed URL), io (the directory or the address cannot be used, or too few threads or file
+  // descriptors are left), unavailable (another process has the directory), corrupt (stored bytes
+  // are damaged; nothing was changed). Nothing runs or listens after an error.
   static Result<EmbeddedServer> start(EmbeddedOptions options);
 
   EmbeddedServer(EmbeddedServer&&) noexcept;

@@ -13,6 +13,7 @@
 #endif
 
 #include "conclave/base/check.h"
+#include "conclave/base/os/resources.h"
 #include "conclave/listener/library.h"
 #include "conclave/tls/certificates.h"
 #include "conclave/tls/client_check.h"
@@ -176,12 +177,13 @@ void Listener::shut_down(grpc::Server& server, std::chrono::milliseconds grace) 
   std::promise<void> closed;
   // Shutdown() can block past its deadline on a slow reader. This thread unblocks it by forcing the
   // remaining connections closed.
-  std::thread cutter([this, grace, all_closed = closed.get_future()] {
+  const auto cut_late = [this, grace, all_closed = closed.get_future().share()] {
     if (all_closed.wait_for(grace + kCloseTime) == std::future_status::timeout) accepted_.cut_all();
-  });
+  };
+  std::jthread cutter;
+  if (!try_to_start([&] { cutter = std::jthread(cut_late); })) accepted_.cut_all();
   server.Shutdown(grpc_time(grace));
   closed.set_value();
-  cutter.join();
 }
 
 }  // namespace conclave::listener

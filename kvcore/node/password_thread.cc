@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "conclave/base/os/condition_variable.h"
+#include "conclave/base/os/resources.h"
 #include "conclave/node/passwords.h"
 
 namespace conclave::server {
@@ -38,11 +39,12 @@ struct PasswordThread::Shared {
 };
 
 // One thread, and the jobs that wait for it.
-class PasswordThread::Worker : public std::enable_shared_from_this<Worker> {
+class PasswordThread::Worker {
  public:
-  void start(std::shared_ptr<Shared> shared) {
-    thread_ = std::thread(
-        [self = shared_from_this(), shared = std::move(shared)] { self->run(*shared); });
+  static std::shared_ptr<Worker> start(std::shared_ptr<Shared> shared) {
+    auto self = std::make_shared<Worker>();
+    self->thread_ = std::thread([self, shared = std::move(shared)] { self->run(*shared); });
+    return self;
   }
 
   void add(Job job) {
@@ -97,7 +99,9 @@ class PasswordThread::Worker : public std::enable_shared_from_this<Worker> {
 };
 
 PasswordThread::PasswordThread(Options options, Done done)
-    : shared_(std::make_shared<Shared>(std::move(options), std::move(done))) {}
+    : shared_(std::make_shared<Shared>(std::move(options), std::move(done))) {
+  workers_.emplace(0, Worker::start(shared_));
+}
 
 PasswordThread::~PasswordThread() {
   {
@@ -111,12 +115,10 @@ PasswordThread::~PasswordThread() {
 void PasswordThread::run_soon(Job job) {
   int cost = job.hash.empty() ? shared_->options.bcrypt_cost : bcrypt_cost_of(job.hash);
   if (shared_->is_too_costly(job) || shared_->checker.knows(job.password, job.hash)) cost = 0;
-  std::shared_ptr<Worker>& worker = workers_[cost];
-  if (worker == nullptr) {
-    worker = std::make_shared<Worker>();
-    worker->start(shared_);
-  }
-  worker->add(std::move(job));
+  const auto start = [&] { workers_.emplace(cost, Worker::start(shared_)); };
+  // If no thread can be started, the one that exists from the beginning does the job.
+  if (!workers_.contains(cost) && !try_to_start(start)) cost = 0;
+  workers_.at(cost)->add(std::move(job));
 }
 
 }  // namespace conclave::server

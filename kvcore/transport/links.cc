@@ -11,6 +11,7 @@
 #include <grpcpp/grpcpp.h>
 
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/os/resources.h"
 #include "conclave/base/os/work_thread.h"
 #include "conclave/base/text/url.h"
 #include "conclave/listener/library.h"
@@ -34,6 +35,10 @@ constexpr std::chrono::milliseconds kOfferIdleTimeout{10000};
 // log file has to stop. Client connections leave more, so that peers can still connect when clients
 // no longer can.
 constexpr int kReservedDescriptors = 24;
+
+// What the links need to start, with gRPC's share. A member that was alone starts them as it runs.
+constexpr int kThreads = 12;
+constexpr int kDescriptors = 12;
 
 // Adds the bytes of an outgoing snapshot to the traffic with its receiver.
 class CountedSource final : public SnapshotSource {
@@ -243,6 +248,7 @@ std::shared_ptr<PeerLinks> Links::Parts::find_or_add(MemberId id) {
 }
 
 Result<std::unique_ptr<Links>> Links::start(Options options, Events& events) {
+  if (Result<void> spare = check_spare(kThreads, kDescriptors); !spare) return spare.error();
   listener::keep_grpc_initialised();
   options.run = random_seed() | 1;
   Result<ChannelMaker> channels = ChannelMaker::create(options);
@@ -297,15 +303,17 @@ void Links::send_snapshot(MemberId to, std::unique_ptr<SnapshotSource> source,
   }
   std::shared_ptr<grpc::Channel> channel = peer == nullptr ? nullptr : peer->connect();
   const Hello hello{.from = parts_->options.self, .to = to};
+  Result<void> started = Error{Errc::cancelled, "the links were stopped"};
   {
     const std::lock_guard lock(parts_->mutex);
     parts_->snapshots.remove_if([](const auto& snapshot) { return snapshot.has_ended(); });
     if (parts_->takes_snapshots) {
-      parts_->snapshots.emplace_back(std::move(channel), hello, std::move(source), std::move(done));
-      return;
+      started = try_to_start([&] {
+        parts_->snapshots.emplace_back(std::move(channel), hello, std::move(source), done);
+      });
     }
   }
-  done(Error{Errc::cancelled, "the links were stopped"});
+  if (!started) done(started);
 }
 
 }  // namespace conclave::transport

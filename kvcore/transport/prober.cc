@@ -13,7 +13,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "conclave/base/check.h"
+#include "conclave/base/os/resources.h"
 
 namespace conclave::transport {
 namespace {
@@ -52,16 +52,15 @@ bool lists_host(const std::string& grpc_target, const std::string& ip) {
   return false;
 }
 
-// Reserves the descriptor now: when a probe is needed, clients may have taken all others.
-Prober::Prober() : wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
-  CONCLAVE_CHECK(wake_.valid(), "no file descriptor is left to wake a thread with");
-}
+// Takes the descriptor and the thread now: when a probe is needed, none may be left.
+Prober::Prober()
+    : wake_(needed_descriptor(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))),
+      thread_([this] { run(); }) {}
 
 void Prober::probe(const SocketAddress& address, Done done) {
   const std::lock_guard lock(mutex_);
   if (stopping_) return;
   new_.push_back({.address = address, .done = std::move(done), .tries_left = kTries});
-  if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
   eventfd_write(wake_.get(), 1);
 }
 

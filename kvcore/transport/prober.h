@@ -27,7 +27,7 @@ bool lists_host(const std::string& grpc_target, const std::string& ip);
 // A dying process may still accept a connection just before its port closes. So a connection that
 // closes before any byte came does not prove that the process lives, and is tried again.
 //
-// Thread-safe. All probes share one thread, which starts with the first of them.
+// Thread-safe. All probes share one thread.
 class Prober {
  public:
   // Called on the prober's thread, never after stop(). `refused` means that certainly no process

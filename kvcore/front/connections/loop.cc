@@ -2,13 +2,16 @@
 
 #include <algorithm>
 #include <array>
+#include <future>
 #include <utility>
 
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/os/resources.h"
 
 namespace conclave::front {
 namespace {
@@ -17,16 +20,11 @@ constexpr std::size_t kEventsMax = 256;
 // The time for reading in one turn. Clients that have only just sent something are read first.
 constexpr std::chrono::milliseconds kReadingTime{5};
 
-int checked(int fd) {
-  CONCLAVE_CHECK(fd >= 0, "no file descriptor is left to serve clients with");
-  return fd;
-}
-
 }  // namespace
 
 Loop::Loop()
-    : epoll_(checked(epoll_create1(EPOLL_CLOEXEC))),
-      wake_fd_(checked(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))),
+    : epoll_(needed_descriptor(epoll_create1(EPOLL_CLOEXEC))),
+      wake_fd_(needed_descriptor(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))),
       wake_([this] {
         if (!is_woken_.exchange(true)) eventfd_write(wake_fd_, 1);
       }),
@@ -104,12 +102,27 @@ bool Loop::take_turn(std::uint64_t number, Time& next) {
 void Loop::replace_thread() {
   const std::lock_guard lock(mutex_);
   std::uint64_t handling = handling_.load();
-  if (ending_.load() || handling == 0 || !handling_.compare_exchange_strong(handling, 0)) return;
+  if (ending_.load() || handling == 0) return;
+  // The successor has to exist before the present thread is dismissed. Without one, clients wait
+  // for the disk.
+  std::promise<bool> takes_over;
+  std::thread successor;
+  const Result<void> started = try_to_start([&] {
+    successor =
+        std::thread([this, next = handling + 1, wanted = takes_over.get_future()]() mutable {
+          if (wanted.get()) run(next);
+        });
+  });
+  if (!started) return;
+  if (!handling_.compare_exchange_strong(handling, 0)) {
+    takes_over.set_value(false);
+    return successor.join();
+  }
   // The previously replaced thread cannot still be stuck in a sync, because only one thread syncs
   // the log at a time.
   if (replaced_.joinable()) replaced_.join();
-  replaced_ = std::move(thread_);
-  thread_ = std::thread([this, next = handling + 1] { run(next); });
+  replaced_ = std::exchange(thread_, std::move(successor));
+  takes_over.set_value(true);
 }
 
 // The loop's own address marks the handler's descriptor.
@@ -141,7 +154,10 @@ void Loop::watch(int fd, std::unique_ptr<Pollable> pollable) {
   event.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET;
   event.data.ptr = pollable.get();
   watched_.emplace(pollable.get(), std::move(pollable));
-  CONCLAVE_CHECK(epoll_ctl(epoll_, EPOLL_CTL_ADD, fd, &event) == 0, "epoll refuses a socket");
+  if (epoll_ctl(epoll_, EPOLL_CTL_ADD, fd, &event) == 0) return;
+  // The kernel lacks memory, or this user has too many watches. Only this connection ends.
+  ::shutdown(fd, SHUT_RDWR);
+  static_cast<Pollable*>(event.data.ptr)->on_ready(EPOLLIN | EPOLLHUP);
 }
 
 void Loop::forget(int fd, Pollable& pollable) {

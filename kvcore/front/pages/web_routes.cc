@@ -146,7 +146,7 @@ std::shared_ptr<Exchange> WebRoutes::open(const std::shared_ptr<Calls>& calls, c
   if (calls->client->pages >= kOpenPagesMax) return fixed(kTooManyPages);
   std::shared_ptr<WebAnswer> page;
   if (is_metrics) {
-    page = std::make_shared<MetricsPage>(head, readers, calls, calls_, workers().quick);
+    page = std::make_shared<MetricsPage>(head, readers, calls, calls_, quick_worker_);
   } else {
     page = std::make_shared<HealthPage>(head, readers, calls, target.path, target.query);
   }
@@ -167,15 +167,7 @@ std::shared_ptr<Exchange> WebRoutes::open_json(const std::shared_ptr<Calls>& cal
   calls->certificate_name.clear();
   const std::string path = api::path_of(*method);
   return std::make_shared<JsonCall>(head, readers, calls, calls_.open(calls, head, path), *method,
-                                    workers());
-}
-
-JsonCall::Workers WebRoutes::workers() {
-  if (quick_worker_ == nullptr) {
-    quick_worker_ = std::make_unique<WorkThread>();
-    slow_worker_ = std::make_unique<WorkThread>();
-  }
-  return {*quick_worker_, *slow_worker_};
+                                    JsonCall::Workers{quick_worker_, slow_worker_});
 }
 
 // The router has refused other origins than the allowed ones.

@@ -28,14 +28,13 @@ class WebRoutes {
  private:
   std::shared_ptr<Exchange> open_json(const std::shared_ptr<Calls>& calls, const Fields& head,
                                       const std::string& readers, std::string_view name);
-  JsonCall::Workers workers();
   std::string readers_of(const Fields& head) const;
 
   const WebAccess access_;
   GrpcRoutes& calls_;
-  // Null until a request needs them.
-  std::unique_ptr<WorkThread> quick_worker_;
-  std::unique_ptr<WorkThread> slow_worker_;
+  // They start with the server, which may get no further thread once it runs.
+  WorkThread quick_worker_;
+  WorkThread slow_worker_;
 };
 
 }  // namespace conclave::front

@@ -10,7 +10,7 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 
-#include "conclave/base/check.h"
+#include "conclave/base/os/resources.h"
 
 namespace conclave::transport {
 namespace {
@@ -26,9 +26,8 @@ DirectHub::DirectHub(DirectConnection::KeepAlive keep_alive,
                      std::chrono::milliseconds opening_timeout)
     : keep_alive_(keep_alive),
       opening_timeout_(opening_timeout),
-      epoll_(std::make_shared<const UniqueFd>(epoll_create1(EPOLL_CLOEXEC))),
-      wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
-  CONCLAVE_CHECK(epoll_->valid() && wake_.valid(), "no file descriptor is left for the links");
+      epoll_(std::make_shared<const UniqueFd>(needed_descriptor(epoll_create1(EPOLL_CLOEXEC)))),
+      wake_(needed_descriptor(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))) {
   thread_ = std::thread([this] { run(); });
 }
 
