@@ -10,6 +10,7 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/os/resources.h"
 #include "conclave/base/os/signal_mask.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/saved_text.h"
@@ -143,6 +144,13 @@ Result<void> check_fork(const ClientOptions& options) {
                "connect: fork before the first client is made, or run another program"};
 }
 
+// A loop's thread cannot join itself. While no other thread can be started, the loop runs on.
+void end_on_other_thread(client::LoopExecutor& loop, const std::function<void()>& end) {
+  if (try_to_start([&end] { thread_without_signals<std::thread>(end).detach(); })) return;
+  loop.run_at(loop.now() + std::chrono::milliseconds(100),
+              [&loop, end] { end_on_other_thread(loop, end); });
+}
+
 }  // namespace
 
 void Client::Impl::start_checks() {
@@ -166,8 +174,7 @@ void Client::Destroy::operator()(Impl* impl) const {
     client::note_client_ended();
     self->loop.retire();
   };
-  // A thread cannot join itself.
-  if (is_own_thread) return thread_without_signals<std::thread>(std::move(end)).detach();
+  if (is_own_thread) return end_on_other_thread(impl->loop, std::move(end));
   end();
 }
 
@@ -188,8 +195,10 @@ Result<Client> Client::connect(ClientOptions options) {
     return client::bare_namespace_error("key_namespace", options.key_namespace);
   }
   if (const Result<void> usable = check_fork(options); !usable) return usable.error();
+  std::shared_ptr<Impl> shared;
+  const auto start = [&] { shared = std::make_shared<Impl>(std::move(options)); };
+  if (const Result<void> started = try_to_start(start); !started) return started.error();
   client::note_client_began();
-  const auto shared = std::make_shared<Impl>(std::move(options));
   shared->self = shared;
   shared->loop.set_owner(shared);
   ImplPointer impl(shared.get());

@@ -129,7 +129,8 @@ class Client {
  public:
   // Does not connect yet, so only the first call tells whether a server can be reached. Errors:
   // invalid_argument: the endpoint or option that it names is malformed, or this is a forked child;
-  // io: the TLS or password file that it names cannot be read or used.
+  // io: the TLS or password file that it names cannot be read or used, or the process has too few
+  // threads or file descriptors left.
   static Result<Client> connect(ClientOptions options = {});
 
   Client(Client&& other) noexcept;

@@ -20,6 +20,7 @@
 #include "conclave/base/backoff.h"
 #include "conclave/base/os/dial_target.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/os/resources.h"
 #include "conclave/client/core/txn_batcher.h"
 #include "conclave/client/core/verdict.h"
 #include "conclave/client/endpoint.h"
@@ -643,7 +644,10 @@ Result<std::unique_ptr<GrpcChannelFactory>> GrpcChannelFactory::create(LoopExecu
                                                                        const GrpcOptions& options) {
   Result<TlsFiles> files = TlsFiles::read(options.tls);
   if (!files) return files.error();
-  std::unique_ptr<Impl> impl(new Impl{executor, options, *std::move(files)});
+  if (const Result<void> spare = check_grpc_can_start(); !spare) return spare.error();
+  std::unique_ptr<Impl> impl;
+  const auto start = [&] { impl.reset(new Impl{executor, options, *std::move(files)}); };
+  if (const Result<void> started = try_to_start(start); !started) return started.error();
   return std::unique_ptr<GrpcChannelFactory>(new GrpcChannelFactory(std::move(impl)));
 }
 

@@ -13,6 +13,7 @@
 #include <pthread.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/os/resources.h"
 #include "conclave/base/os/signal_mask.h"
 
 namespace conclave::client {
@@ -70,6 +71,14 @@ bool lacks_grpc_threads() {
   return has_inherited_grpc && std::getenv("GRPC_ENABLE_FORK_SUPPORT") == nullptr;
 }
 
+Result<void> check_grpc_can_start() {
+  // What gRPC and the poller take, and what the first connection needs.
+  constexpr int kThreads = 8;
+  constexpr int kDescriptors = 6;
+  if (has_inherited_grpc || grpc_is_initialized() != 0) return {};
+  return check_spare(kThreads, kDescriptors);
+}
+
 void turn_off_deadlock_search() {
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
 }
@@ -80,6 +89,7 @@ void keep_openssl_at_exit() {
 
 void keep_grpc_until_exit() {
   keep_openssl_at_exit();
+  if (!check_grpc_can_start()) return;  // The first client reports that.
   const ScopedSignalMask blocked;
   // Unlike grpc_init(), a channel also keeps gRPC's event engine. Without a call it never connects.
   // Without `volatile` the compiler drops the pointer, and leak checkers report the channel.

@@ -1,5 +1,7 @@
 #pragma once
 
+#include "conclave/base/result.h"
+
 // What concerns gRPC in the whole process.
 namespace conclave::client {
 
@@ -12,6 +14,9 @@ void note_client_ended();
 // gRPC then relies on threads that the child does not have. That happens if the program uses gRPC
 // itself. gRPC 1.51 also never stops after a channel was destroyed in the middle of connecting.
 bool lacks_grpc_threads();
+
+// Errors: io: gRPC does not run yet, and would lack threads or file descriptors.
+Result<void> check_grpc_can_start();
 
 // The following settings are for a program's own code, never for the library.
 

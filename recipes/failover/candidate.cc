@@ -19,6 +19,7 @@
 #include "conclave/base/os/condition_variable.h"
 #include "conclave/base/os/fingerprint.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/os/resources.h"
 #include "conclave/base/os/signal_mask.h"
 #include "conclave/base/timeout.h"
 #include "conclave/election/leader_state.h"
@@ -94,7 +95,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     if (thread_.joinable()) thread_.detach();
   }
 
-  void start() {
+  Result<void> start() {
     CandidateListener listener;
     // This object owns the core, so the core's callbacks hold weak references to avoid a cycle. The
     // thread keeps this object alive until the core has finished.
@@ -117,7 +118,16 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
         *this, [this](Instant until) { update([&] { promised_until_ = until; }); });
     core_->post([listener = std::move(listener)](CandidateCore& core) { core.start(listener); });
     on_shutdown_.emplace(core_->executor().shutdown_token(), [this] { end_without_core(); });
-    thread_ = thread_without_signals<std::thread>([self = shared_from_this()] { self->run(); });
+    Result<void> started = try_to_start([this] {
+      const ScopedSignalMask blocked;
+      if (options_.read_position) positions_ = std::jthread([this] { read_positions(); });
+      thread_ = std::thread([self = shared_from_this()] { self->run(); });
+    });
+    if (started) return started;
+    core_->post([](CandidateCore& core) { core.quit(); });
+    end_without_core();
+    positions_ = {};
+    return started;
   }
 
   // Demotes the service, and then waits for the cluster until `patience` has passed.
@@ -251,8 +261,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
 
   void run() {
     of_this_thread() = this;
-    std::jthread positions;
-    if (options_.read_position) positions = std::jthread([this] { read_positions(); });
+    const std::jthread positions = std::move(positions_);
     std::unique_lock lock(mutex_);
     for (;;) {
       changed_.wait(lock, [this] {
@@ -343,7 +352,13 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       promoted_ = promoted;
       std::jthread worker;
       if (options_.while_leading && promoted && !stops_) {
-        worker = std::jthread([this, &term](const std::stop_token& stop) { work(term, stop); });
+        const Result<void> started = try_to_start([&] {
+          worker = std::jthread([this, &term](const std::stop_token& stop) { work(term, stop); });
+        });
+        if (!started) {
+          trouble_ = started.error();
+          report(Report::resigned);
+        }
       }
       wait_for_end_of_term(lock);
       // The core keeps the leader's key until the report below, so no successor overlaps the work.
@@ -428,6 +443,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   bool has_given_up_demotion_ = false;  // on_demote was still failing when the candidate closed
   std::atomic<bool> has_left_core_ = false;
   std::mutex closing_;
+  std::jthread positions_;  // until run() takes it over
   std::thread thread_;
 
   mutable std::mutex mutex_;  // guards all members below
@@ -512,7 +528,7 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
       std::make_shared<election::CandidateCore>(store, std::move(config), *sessions, random_seed(),
                                                 *std::move(link)),
       std::move(options));
-  thread->start();
+  if (const Result<void> started = thread->start(); !started) return started.error();
   return Candidate(std::move(thread));
 }
 

@@ -128,7 +128,8 @@ class Candidate {
  public:
   // Starts campaigning in the background, also during an outage. `value` identifies the candidate
   // and never changes, so use publish() to share other data. The call blocks only to resolve
-  // `failsafe_address`. It fails with invalid_argument, or with Errc::io if it cannot listen there.
+  // `failsafe_address`. It fails with invalid_argument, or with Errc::io if it cannot listen there
+  // or cannot start a thread.
   static Result<Candidate> start(Store& store, std::string name, std::string value,
                                  CandidateOptions options);
 

@@ -8,6 +8,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
 #include "conclave/base/os/file.h"
+#include "conclave/base/os/resources.h"
 #include "conclave/base/os/signal_mask.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/base/timeout.h"
@@ -179,7 +180,9 @@ Result<Directory> Directory::open(Store& store, DirectoryOptions options, std::s
     return error;
   }
   if (!options.copy.empty()) {
-    directory.keeper_ = std::make_unique<registry::CopyKeeper>(core, std::move(options.copy));
+    const Result<void> started = try_to_start(
+        [&] { directory.keeper_ = std::make_unique<registry::CopyKeeper>(core, options.copy); });
+    if (!started) return started.error();
   }
   return directory;
 }
@@ -202,9 +205,12 @@ Directory::~Directory() {
 }
 
 void Directory::close() {
-  // The keeper's thread may be waiting for a task, so a task cannot wait for that thread.
+  // The keeper's thread may be waiting for a task, so a task should not wait for that thread. If
+  // no other thread can do so, the keeper gives up after kCopyTimeout.
   if (keeper_ && machine::is_own_thread(core_->executor())) {
-    thread_without_signals<std::thread>([keeper = std::move(keeper_)] {}).detach();
+    static_cast<void>(try_to_start([this] {
+      thread_without_signals<std::thread>([keeper = std::move(keeper_)] {}).detach();
+    }));
   }
   keeper_.reset();
   if (core_) core_->executor().post([core = core_] { core->stop(); });

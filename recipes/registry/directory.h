@@ -104,7 +104,8 @@ class Directory {
   // Blocks until the directory has a view. It uses the disk copy if the store does not respond in
   // time. Errors: timed_out, unavailable: the store did not respond, and the copy is absent or
   // unusable (the message says why); permission_denied and other refusals by the store; cancelled;
-  // invalid_argument, which names the option; io: the copy's folder is not writable.
+  // invalid_argument, which names the option; io: the copy's folder is not writable, or no thread
+  // can be started to write it.
   static Result<Directory> open(Store& store, DirectoryOptions options = {},
                                 std::stop_token stop = {});
 

@@ -14,6 +14,7 @@
 #include <sys/socket.h>
 
 #include "conclave/base/os/resolver.h"
+#include "conclave/base/os/resources.h"
 #include "conclave/base/os/signal_mask.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/base/os/unique_fd.h"
@@ -28,16 +29,18 @@ constexpr int kWaitingDatagramsMax = 256;
 class UdpLink final : public FailsafeLink {
  public:
   UdpLink(UniqueFd socket, std::string address, std::string seed)
-      : socket_(std::move(socket)), address_(std::move(address)), seed_(std::move(seed)) {}
+      : socket_(std::move(socket)),
+        address_(std::move(address)),
+        seed_(std::move(seed)),
+        thread_(thread_without_signals<std::jthread>(
+            [this](const std::stop_token& stop) { listen(stop); })) {}
 
   std::string address() const override { return address_; }
   std::string seed() const override { return seed_; }
 
   void start(Executor& executor, std::function<void(const std::string&)> receive) override {
-    thread_ = thread_without_signals<std::jthread>(
-        [this, &executor, receive = std::move(receive)](const std::stop_token& stop) {
-          listen(stop, executor, receive);
-        });
+    receive_ = std::move(receive);
+    executor_ = &executor;
   }
 
   // Errors are ignored, because the protocol tolerates lost datagrams.
@@ -51,18 +54,19 @@ class UdpLink final : public FailsafeLink {
   }
 
  private:
-  void listen(const std::stop_token& stop, Executor& executor,
-              const std::function<void(const std::string&)>& receive) const {
+  // The thread begins before start(), which could not report that there is none.
+  void listen(const std::stop_token& stop) const {
     const StopEvent stopped(stop);
     const auto waiting = std::make_shared<std::atomic<int>>(0);
     while (!stop.stop_requested()) {
       std::array<pollfd, 2> events{{{socket_.get(), POLLIN, 0}, {stopped.fd(), POLLIN, 0}}};
-      ::poll(events.data(), events.size(), -1);
+      ::poll(events.data(), events.size(), stopped.fd() < 0 ? 100 : -1);
       std::string bytes(FailsafeMessage::kBytes, '\0');
       const ssize_t size = ::recv(socket_.get(), bytes.data(), bytes.size(), MSG_TRUNC);
-      if (size != std::ssize(bytes) || *waiting >= kWaitingDatagramsMax) continue;
+      Executor* const executor = executor_;
+      if (!executor || size != std::ssize(bytes) || *waiting >= kWaitingDatagramsMax) continue;
       ++*waiting;
-      executor.post([waiting, receive, bytes = std::move(bytes)] {
+      executor->post([waiting, receive = receive_, bytes = std::move(bytes)] {
         --*waiting;
         receive(bytes);
       });
@@ -72,6 +76,8 @@ class UdpLink final : public FailsafeLink {
   UniqueFd socket_;
   std::string address_;
   std::string seed_;
+  std::function<void(const std::string&)> receive_;
+  std::atomic<Executor*> executor_ = nullptr;  // set after receive_
   std::jthread thread_;
 };
 
@@ -98,8 +104,13 @@ Result<std::unique_ptr<FailsafeLink>> listen_for_failsafe(const std::string& add
   if (::RAND_bytes(seed.data(), seed.size()) != 1) {
     return Error{Errc::io, "the system has no random bytes for the failsafe mode's secret"};
   }
-  return std::unique_ptr<FailsafeLink>(std::make_unique<UdpLink>(
-      std::move(socket), url->address(), std::string(seed.begin(), seed.end())));
+  std::unique_ptr<FailsafeLink> link;
+  const Result<void> started = try_to_start([&] {
+    link = std::make_unique<UdpLink>(std::move(socket), url->address(),
+                                     std::string(seed.begin(), seed.end()));
+  });
+  if (!started) return started.error();
+  return link;
 }
 
 }  // namespace conclave::election

@@ -114,6 +114,11 @@ conclave_test(recipes_library_test
   TIMEOUT 300)
 target_include_directories(recipes_library_test PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
 target_compile_definitions(recipes_library_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
+# A program that has no thread or file descriptor left.
+conclave_test(recipes_shortage_test
+  SOURCES shortage_test.cc
+  LINKS conclave_client conclave_election conclave_embedded conclave_registry
+  LABELS processes)
 # What a long-running program leaves in the store and in its log.
 conclave_test(recipes_leftovers_test
   SOURCES leftovers_test.cc
