@@ -53,6 +53,8 @@ class Limits(Rig):
                 (RENDER, "{{#keys}}" * 30_000 + "{{/keys}}" * 30_000, "nested too deeply"),
                 (RENDER, "{{=< >=}}" + "< ^keys>{{/keys}}" * 30_000, "nested too deeply"),
                 (RENDER, "{{#keys}}" * 20 + "a" * 100_000 + "{{/keys}}" * 20, "the result is larger"),
+                (RENDER, "{{#keys}}" * 20 + "{{#value.no}}{{/value.no}}" * 10_000 + "{{/keys}}" * 20, "million steps"),
+                (RENDER, "{{#keys}}" * 20 + " " * 100_000 + "{{^keys}}{{/keys}}\n" + "{{/keys}}" * 20, "million steps"),
                 (HOSTS, "," * MIB, "line 1 is longer"),
                 (HOSTS, "a\n" * MIB, "more than 200000 lines"),
                 ("conclave txn < input", "a" * MIB, "malformed comparison"),

@@ -15,6 +15,10 @@ using Part = Template::Part;
 
 // Lists within lists multiply, even if they write nothing.
 constexpr std::size_t kRepeatsMax = 10'000'000;
+// Each tag, text and line end is a step, and a long or deeply nested one counts as several.
+constexpr std::size_t kStepsMax = 30'000'000;
+constexpr std::size_t kBytesPerStep = 64;
+constexpr std::size_t kScopesPerStep = 16;
 constexpr std::size_t kSampledMax = 500;
 
 std::string json_string(const std::string& text) {
@@ -75,6 +79,8 @@ class Filler {
 
   void write(const std::vector<Part>& parts) {
     for (const Part& part : parts) {
+      steps_ += (1 + (part.text.size() / kBytesPerStep)) * (1 + (scopes_.size() / kScopesPerStep));
+      if (steps_ > kStepsMax) return fail(part, "the template takes over 30 million steps");
       if (part.kind == Part::Kind::text) {
         filled_.text += part.text;
       } else if (part.kind == Part::Kind::line_end) {
@@ -163,6 +169,10 @@ class Filler {
       return fail(part, tag_text(part) + " is not among those of --service");
     }
     note_list(found);
+    // These are copied or listed in full, even if the section is then left out.
+    steps_ += found.text.size() / kBytesPerStep;
+    if (found.type == Type::shares) steps_ += found.instances.size();
+    if (found.type == Type::services && input_.view) steps_ += input_.view->services().size();
     bool is_empty = true;
     for_each_item(found, [&](const Value& item) {
       is_empty = false;
@@ -272,6 +282,7 @@ class Filler {
   std::vector<const Value*> scopes_;
   Filled filled_;
   std::size_t repeats_ = 0;
+  std::size_t steps_ = 0;
   std::size_t line_begin_ = 0;
   bool line_has_section_ = false;
   std::vector<MissingValue*> missing_on_line_;  // on the present line

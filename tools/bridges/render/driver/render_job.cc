@@ -21,6 +21,7 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/host_lookups.h"
+#include "conclave/base/os/resources.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/base/text/key_namespace.h"
@@ -96,7 +97,7 @@ class Hangups {
     struct sigaction ignore {};
     ignore.sa_handler = SIG_IGN;
     ::sigaction(SIGHUP, &ignore, nullptr);
-    signals_ = UniqueFd(::signalfd(-1, &hangup, SFD_CLOEXEC | SFD_NONBLOCK));
+    signals_ = UniqueFd(needed_descriptor(::signalfd(-1, &hangup, SFD_CLOEXEC | SFD_NONBLOCK)));
   }
 
   // Calls `wait` with a token that a SIGHUP stops, too. Returns whether one has come.
@@ -104,11 +105,14 @@ class Hangups {
   bool during(const std::stop_token& stop, const Wait& wait) const {
     std::stop_source wake;
     const std::stop_callback stopped(stop, [&wake] { wake.request_stop(); });
-    const std::jthread listener([&](const std::stop_token& ended) {
+    const auto listen = [&](const std::stop_token& ended) {
       const StopEvent end(ended);
       pollfd sources[2] = {{signals_.get(), POLLIN, 0}, {end.fd(), POLLIN, 0}};
-      if (::poll(sources, 2, -1) > 0) wake.request_stop();
-    });
+      if (end.fd() >= 0 && ::poll(sources, 2, -1) > 0) wake.request_stop();
+    };
+    // Without a thread or a descriptor, a SIGHUP is noticed when the wait ends for another reason.
+    std::jthread listener;
+    static_cast<void>(try_to_start([&] { listener = std::jthread(listen); }));
     wait(wake.get_token());
     signalfd_siginfo info{};
     return ::read(signals_.get(), &info, sizeof(info)) > 0;
