@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "conclave/base/os/program_start.h"
+#include "conclave/base/os/resources.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/cli/args/likely_mistakes.h"
 #include "conclave/cli/args/parse.h"
@@ -66,6 +67,7 @@ void export_inherited_flags(const conclave::cli::Arguments& arguments) {
 int main(int argc, char** argv) {
   using namespace conclave::cli;  // NOLINT: the command's own main
   conclave::serve_as_first_process();
+  conclave::exit_on_shortage("conclave");
   conclave::client::turn_off_deadlock_search();
   conclave::client::keep_openssl_at_exit();
   const std::vector<std::string> words(argv + 1, argv + argc);

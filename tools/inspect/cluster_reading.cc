@@ -77,8 +77,9 @@ void ask_at_once(Client& client, const std::vector<std::string>& endpoints,
   std::vector<std::future<EndpointAnswer>> asked;
   asked.reserve(endpoints.size());
   for (const std::string& endpoint : endpoints) {
-    asked.push_back(
-        std::async(std::launch::async, ask_endpoint, std::ref(client), endpoint, options));
+    // If no thread can be started, get() asks.
+    asked.push_back(std::async(std::launch::async | std::launch::deferred, ask_endpoint,
+                               std::ref(client), endpoint, options));
   }
   for (std::size_t i = 0; i < asked.size(); ++i) answers.emplace_back(endpoints[i], asked[i].get());
 }

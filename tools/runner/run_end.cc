@@ -7,6 +7,7 @@
 
 #include <sys/wait.h>
 
+#include "conclave/base/os/resources.h"
 #include "conclave/base/text/format.h"
 
 namespace conclave::runner {
@@ -107,7 +108,8 @@ Report report_of(const CommandEnd& end, const std::string& command, const std::s
   if (!end.started) {
     return report(
         end.error_number == ENOENT ? ExitStatus::not_found : ExitStatus::cannot_execute,
-        formatted("cannot run {}: {}", command, std::generic_category().message(end.error_number)));
+        formatted("cannot run {}: {}{}", command, std::generic_category().message(end.error_number),
+                  end.error_number == EAGAIN ? kProcessLimitAdvice : ""));
   }
   if (end.shared_key != 0) return {death_by(end.shared_key)};
   if (WIFSIGNALED(end.wait_status)) return {death_by(WTERMSIG(end.wait_status))};

@@ -12,6 +12,7 @@
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/host_lookups.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/os/resources.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/base/text/format.h"
 #include "conclave/dns/server.h"
@@ -99,7 +100,7 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
     zone.show(reader.view(), BootClock::now());
     return zone.answer(query, over_udp, client);
   };
-  server->serve(answer, StopEvent(stop).fd(),
+  server->serve(answer, needed_descriptor(StopEvent(stop).fd()),
                 [&source] { return is_cut_off(source.directory().status()); });
   return {};
 }

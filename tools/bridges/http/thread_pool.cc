@@ -1,8 +1,9 @@
 #include "conclave/http/thread_pool.h"
 
 #include <exception>
-#include <system_error>
 #include <utility>
+
+#include "conclave/base/os/resources.h"
 
 namespace conclave::http {
 
@@ -10,11 +11,9 @@ bool ThreadPool::run(std::function<void()> job) {
   const std::lock_guard lock(mutex_);
   if (unfinished_ >= threads_max_ + queued_max_) return false;
   if (unfinished_ >= threads_.size() && threads_.size() < threads_max_) {
-    try {
-      threads_.emplace_back([this](const std::stop_token& stop) { work(stop); });
-    } catch (const std::system_error&) {
-      if (threads_.empty() || queued_max_ == 0) return false;
-    }
+    const Result<void> started = try_to_start(
+        [this] { threads_.emplace_back([this](const std::stop_token& stop) { work(stop); }); });
+    if (!started && (threads_.empty() || queued_max_ == 0)) return false;
   }
   ++unfinished_;
   queue_.push_back(std::move(job));

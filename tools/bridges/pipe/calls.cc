@@ -5,6 +5,7 @@
 #include <utility>
 #include <variant>
 
+#include "conclave/base/os/resources.h"
 #include "conclave/base/text/input_limits.h"
 
 namespace conclave::pipe_bridge {
@@ -129,8 +130,9 @@ void Calls::cancel_all(std::function<void()> done) {
 }
 
 void Calls::run_blocking(std::function<Executor::Task()> work) {
-  Worker& worker = *std::ranges::min_element(workers_, {}, &Worker::jobs);
-  if (!worker.thread) worker.thread = std::make_unique<WorkThread>();
+  Worker& idlest = *std::ranges::min_element(workers_, {}, &Worker::jobs);
+  const auto start = [&idlest] { idlest.thread = std::make_unique<WorkThread>(); };
+  Worker& worker = idlest.thread || try_to_start(start) ? idlest : workers_.front();
   ++worker.jobs;
   worker.thread->run_soon([this, &worker, work = std::move(work)] {
     executor().post([&worker, then = work()] {

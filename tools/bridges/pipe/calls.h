@@ -95,7 +95,8 @@ class Calls {
   bool reports_changes_ = false;
   bool is_guiding_ = false;
   bool is_closing_ = false;
-  std::array<Worker, 16> workers_;
+  // The first has its thread from the start, and stands in for those that cannot get one.
+  std::array<Worker, 16> workers_{Worker{std::make_unique<WorkThread>()}};
 };
 
 }  // namespace conclave::pipe_bridge

@@ -8,15 +8,14 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "conclave/base/check.h"
+#include "conclave/base/os/resources.h"
 
 namespace conclave::pipe_bridge {
 
 Output::Output(int fd)
     : fd_(fd),
       former_flags_(::fcntl(fd, F_GETFL)),
-      backlog_began_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
-  CONCLAVE_CHECK(backlog_began_.get() >= 0, "no file descriptor is left at the start");
+      backlog_began_(needed_descriptor(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))) {
   ::fcntl(fd_, F_SETFL, former_flags_ | O_NONBLOCK);
 }
 

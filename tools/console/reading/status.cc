@@ -174,7 +174,8 @@ Result<std::vector<std::string>> read_visible_names(Client& client, const summar
 }
 
 Result<std::unique_ptr<Model>> read_status(Client& client, const InformerOptions& options) {
-  auto cluster = std::async(std::launch::async, [&client] { return read_cluster(client, {}); });
+  auto cluster = std::async(std::launch::async | std::launch::deferred,
+                            [&client] { return read_cluster(client, {}); });
   auto model = std::make_unique<Model>(options.expected);
   StateCache& cache = model->cache;
   if (const Result<void> loaded = load_once(client, options.scope, *model)) {

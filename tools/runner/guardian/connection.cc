@@ -9,6 +9,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "conclave/base/os/resources.h"
+
 namespace conclave {
 
 Result<pid_t> fork_connected(UniqueFd& connection, const char* name, std::span<char> command_line,
@@ -23,7 +25,7 @@ Result<pid_t> fork_connected(UniqueFd& connection, const char* name, std::span<c
   UniqueFd childs_end(pair[1]);
   ::setsockopt(connection.get(), SOL_SOCKET, SO_SNDBUF, &kLongestPacket, sizeof(kLongestPacket));
   const pid_t child = ::fork();
-  if (child < 0) return errno_error("cannot fork", errno);
+  if (child < 0) return Error{Errc::io, std::string("cannot fork") + kProcessLimitAdvice};
   if (child > 0) return child;
   connection.reset();
   ::setpgid(0, 0);

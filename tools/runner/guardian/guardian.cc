@@ -64,7 +64,8 @@ class Guardian {
   [[noreturn]] void run() {
     take_signals();
     timer_ = UniqueFd(::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK));
-    if (!signals_.valid() || !timer_.valid() || !adopt_orphans()) ::_exit(1);
+    // start() reports this as a command that cannot be started.
+    if (!signals_.valid() || !timer_.valid() || !adopt_orphans()) end_.error_number = errno;
     for (;;) {
       if (schedule_) {
         act();
@@ -425,7 +426,7 @@ class Guardian {
       end_.cause = EndCause::deadline;
       report();
     }
-    end_.error_number = start_command(message);
+    if (end_.error_number == 0) end_.error_number = start_command(message);
     if (end_.error_number != 0) report();
     schedule_ = schedule;
   }
@@ -521,6 +522,14 @@ class Guardian {
   CommandEnd end_;
 };
 
+// Takes the next message in place of a guardian that could not be forked. Only `start` has an
+// answer.
+void refuse_start(const UniqueFd& connection, int error_number) {
+  const auto message = decode_to_guardian(receive_packet(connection).value_or(""));
+  if (!message || message->kind != ToGuardian::Kind::start) return;
+  send_packet(connection, encode(CommandEnd{.error_number = error_number}), /*may_block=*/true);
+}
+
 // Forks a guardian for each `start`, and returns in that new process only. This process ends when
 // the connection closes, or when a guardian has failed, which closes the connection.
 void fork_for_each_start(const UniqueFd& connection) {
@@ -531,8 +540,11 @@ void fork_for_each_start(const UniqueFd& connection) {
     if (size <= 0) ::_exit(0);
     const pid_t guardian = ::fork();
     if (guardian == 0) return;
-    int status = 0;
-    if (guardian < 0 || ::waitpid(guardian, &status, 0) < 0 || status != 0) ::_exit(1);
+    if (guardian < 0) {
+      refuse_start(connection, errno);
+    } else if (int status = 0; ::waitpid(guardian, &status, 0) < 0 || status != 0) {
+      ::_exit(1);
+    }
   }
 }
 

@@ -21,6 +21,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/os/resources.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
@@ -71,7 +72,7 @@ class MainThreadCalls {
  private:
   std::mutex mutex_;
   std::vector<std::function<void()>> calls_;
-  UniqueFd event_{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+  UniqueFd event_{needed_descriptor(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))};
 };
 
 // Whoever types `conclave elect NAME VALUE` with the value of a candidate that manages a service
@@ -209,7 +210,7 @@ class ElectionPolicy final : CandidacyPort {
     if (!request_.hooks.on_demote.empty()) {
       const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
         config.initial.inherits_demotion =
-            take_over_demotion(request_.hooks.identity, StopEvent(stop).fd());
+            take_over_demotion(request_.hooks.identity, needed_descriptor(StopEvent(stop).fd()));
       });
       if (config.initial.inherits_demotion) candidacy_.inherit_demotion();
       if (signal != 0) return Outcome{.signal = signal};
@@ -386,10 +387,11 @@ class ElectionPolicy final : CandidacyPort {
       if (message->report != election::Report::promoted || !options_.command.empty()) continue;
       // This thread has renewals to pass on, so it waits neither for the store nor for a reader. A
       // leader goes on although nobody reads its key.
-      printer_ = std::jthread([this, leader = leader_] {
+      const auto print = [this, leader = leader_] {
         pollfd output{STDOUT_FILENO, POLLOUT, 0};
         if (::poll(&output, 1, 0) != 0) print_(supervisor_.client(), leader);
-      });
+      };
+      static_cast<void>(try_to_start([&] { printer_ = std::jthread(print); }));
     }
     if (hooks_->is_gone() && !candidacy_.on_guardian_killed()) exit_undemoted();
   }

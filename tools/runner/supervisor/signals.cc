@@ -8,6 +8,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include "conclave/base/os/resources.h"
 #include "conclave/runner/guardian/terminal.h"
 
 namespace conclave {
@@ -26,7 +27,7 @@ Signals::Signals(bool with_command) : has_terminal_(with_command && open_termina
     for (const int signal : {SIGTSTP, SIGTTIN, SIGTTOU, SIGWINCH, kTerminalRequest}) block(signal);
   }
   ::pthread_sigmask(SIG_BLOCK, &blocked, nullptr);
-  signals_ = UniqueFd(::signalfd(-1, &blocked, SFD_CLOEXEC | SFD_NONBLOCK));
+  signals_ = UniqueFd(needed_descriptor(::signalfd(-1, &blocked, SFD_CLOEXEC | SFD_NONBLOCK)));
 }
 
 std::optional<int> Signals::next() const {
@@ -69,7 +70,7 @@ void ignore_broken_pipes() {
 }
 
 StopOnSignal::StopOnSignal(const Signals& signals, std::chrono::milliseconds patience)
-    : ended_(::eventfd(0, EFD_CLOEXEC)),
+    : ended_(needed_descriptor(::eventfd(0, EFD_CLOEXEC))),
       thread_([this, &signals, patience] { listen(signals, patience); }) {}
 
 StopOnSignal::~StopOnSignal() {

@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "conclave/base/os/resources.h"
 #include "conclave/base/text/format.h"
 #include "conclave/client/grpc/process_settings.h"
 #include "conclave/runner/guardian/deadline.h"
@@ -299,7 +300,8 @@ Result<void> Supervisor::hold_until_signal(const HeldTurn& turn) {
   const StopEvent asked_back(turn.asked_back);
   while (!turn.lost.stop_requested()) {
     if (turn.asked_back.stop_requested() || next_signal()) return {};
-    sleep(std::chrono::hours(1), {lost.fd(), asked_back.fd()});
+    sleep(std::chrono::hours(1),
+          {needed_descriptor(lost.fd()), needed_descriptor(asked_back.fd())});
   }
   return Error{Errc::not_held, "lost " + turn.what};
 }

@@ -4,11 +4,13 @@
 #include <cerrno>
 #include <chrono>
 #include <csignal>
+#include <latch>
 #include <thread>
 
 #include <sys/eventfd.h>
 
 #include "conclave/base/os/condition_variable.h"
+#include "conclave/base/os/resources.h"
 
 namespace conclave::runner {
 namespace {
@@ -28,15 +30,21 @@ Result<void> Jobs::run(const std::function<void(std::size_t)>& work) {
   wake_ = UniqueFd(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   if (!wake_.valid()) return errno_error("cannot make an event descriptor", errno);
   std::atomic<std::size_t> working = runs_.size();
+  // No job takes a task until all have their threads, so a lack of threads costs no attempt.
+  std::latch may_begin(1);
+  const auto run_job = [&](std::size_t job) {
+    may_begin.wait();
+    work(job);
+    --working;
+    wake();
+  };
   std::vector<std::jthread> threads;
-  threads.reserve(runs_.size());
-  for (std::size_t job = 0; job < runs_.size(); ++job) {
-    threads.emplace_back([&, job] {
-      work(job);
-      --working;
-      wake();
-    });
-  }
+  Result<void> started = try_to_start([&] {
+    while (threads.size() < runs_.size()) threads.emplace_back(run_job, threads.size());
+  });
+  if (!started) close();
+  may_begin.count_down();
+  if (!started) return started;
   // After a stop, a job may hang although no command runs, as in a write to a full pipe.
   Instant give_up_at = Instant::max();
   for (;;) {
