@@ -1,0 +1,96 @@
+"""A network between one contender and a store, which a test can cut, or in which it can delay one request."""
+import contextlib
+import socket
+import threading
+from collections.abc import Iterator
+
+PREFACE_SIZE = 24
+DATA, HEADERS, END_STREAM = 0, 1, 1
+
+
+def frames(stream: bytes) -> Iterator[tuple[int, int, int, bytes]]:
+    """The type, flags, stream and payload of each whole frame of HTTP/2."""
+    while len(stream) >= (end := 9 + int.from_bytes(stream[:3])):
+        yield stream[3], stream[4], int.from_bytes(stream[5:9]), stream[9:end]
+        stream = stream[end:]
+
+
+def hang_up(end: socket.socket) -> None:
+    with contextlib.suppress(OSError):
+        end.shutdown(socket.SHUT_RDWR)
+
+
+class Connection:
+    def __init__(self, link: "Link", client: socket.socket) -> None:
+        self.link = link
+        self.client = client
+        self.store = socket.create_connection(("127.0.0.1", link.store_port))
+        self.requests = self.answers = self.delayed = b""
+        for end in self.client, self.store:
+            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+    def pass_requests(self) -> None:
+        with contextlib.suppress(OSError):
+            while data := self.client.recv(65536):
+                self.requests += data
+                if self.link.marker and self.link.marker in data:
+                    self.delayed, self.link.marker, self.link.delaying = data, b"", self
+                    return hang_up(self.client)
+                if not self.link.is_cut:
+                    self.store.sendall(data)
+        hang_up(self.store)
+
+    def pass_answers(self) -> None:
+        with contextlib.suppress(OSError):
+            while data := self.store.recv(65536):
+                self.answers += data
+                if self.link.meeting and any(kind == DATA for kind, *_ in frames(self.answers)):
+                    with contextlib.suppress(threading.BrokenBarrierError):
+                        self.link.meeting.wait()
+                    self.link.meeting = None
+                if not self.link.is_cut and not self.delayed:
+                    with contextlib.suppress(OSError):
+                        self.client.sendall(data)
+        hang_up(self.client)
+
+    def deliver(self) -> None:
+        self.store.sendall(self.delayed)
+
+    def has_answered(self, marker: bytes) -> bool:
+        [call] = {stream for _, _, stream, payload in frames(self.requests[PREFACE_SIZE:]) if marker in payload}
+        return any((kind, flags & END_STREAM, stream) == (HEADERS, END_STREAM, call) for kind, flags, stream, _ in frames(self.answers))
+
+
+class Link:
+    def __init__(self, store_port: int, meeting: threading.Barrier | None = None) -> None:
+        self.store_port = store_port
+        self.meeting = meeting  # Links that share one deliver their first answers together.
+        self.is_cut = False
+        # The next request with these bytes stays in the network, and its sender's connection breaks.
+        self.marker = b""
+        self.delaying: Connection | None = None
+        self.connections: list[Connection] = []
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
+        self.threads = [threading.Thread(target=self.accept)]
+        self.threads[0].start()
+
+    def accept(self) -> None:
+        with contextlib.suppress(OSError):
+            while True:
+                connection = Connection(self, self.listener.accept()[0])
+                self.connections.append(connection)
+                for direction in connection.pass_requests, connection.pass_answers:
+                    self.threads.append(threading.Thread(target=direction))
+                    self.threads[-1].start()
+
+    def close(self) -> None:
+        hang_up(self.listener)
+        self.threads[0].join()
+        ends = [end for connection in self.connections for end in (connection.client, connection.store)]
+        for end in ends:
+            hang_up(end)
+        for thread in self.threads:
+            thread.join()
+        for end in self.listener, *ends:
+            end.close()
