@@ -8,11 +8,15 @@ PREFACE_SIZE = 24
 DATA, HEADERS, END_STREAM = 0, 1, 1
 
 
-def frames(stream: bytes) -> Iterator[tuple[int, int, int, bytes]]:
+def frames(traffic: bytes) -> Iterator[tuple[int, int, int, bytes]]:
     """The type, flags, stream and payload of each whole frame of HTTP/2."""
-    while len(stream) >= (end := 9 + int.from_bytes(stream[:3])):
-        yield stream[3], stream[4], int.from_bytes(stream[5:9]), stream[9:end]
-        stream = stream[end:]
+    while len(traffic) >= (end := 9 + int.from_bytes(traffic[:3])):
+        yield traffic[3], traffic[4], int.from_bytes(traffic[5:9]), traffic[9:end]
+        traffic = traffic[end:]
+
+
+def has_end(traffic: bytes, last_kind: int, call: int) -> bool:
+    return any((kind, flags & END_STREAM, stream) == (last_kind, END_STREAM, call) for kind, flags, stream, _ in frames(traffic))
 
 
 def hang_up(end: socket.socket) -> None:
@@ -33,10 +37,12 @@ class Connection:
         with contextlib.suppress(OSError):
             while data := self.client.recv(65536):
                 self.requests += data
-                if self.link.marker and self.link.marker in data:
-                    self.delayed, self.link.marker, self.link.delaying = data, b"", self
-                    return hang_up(self.client)
-                if not self.link.is_cut:
+                if self.link.marker and (call := self.call_with(self.link.marker)):
+                    self.delayed += data
+                    if has_end(self.requests[PREFACE_SIZE:], DATA, call):
+                        self.link.marker, self.link.delaying = b"", self
+                        return hang_up(self.client)
+                elif not self.link.is_cut:
                     self.store.sendall(data)
         hang_up(self.store)
 
@@ -56,9 +62,12 @@ class Connection:
     def deliver(self) -> None:
         self.store.sendall(self.delayed)
 
+    def call_with(self, marker: bytes) -> int:
+        """The stream of the request that has these bytes, or 0."""
+        return next((stream for _, _, stream, payload in frames(self.requests[PREFACE_SIZE:]) if marker in payload), 0)
+
     def has_answered(self, marker: bytes) -> bool:
-        [call] = {stream for _, _, stream, payload in frames(self.requests[PREFACE_SIZE:]) if marker in payload}
-        return any((kind, flags & END_STREAM, stream) == (HEADERS, END_STREAM, call) for kind, flags, stream, _ in frames(self.answers))
+        return has_end(self.answers, HEADERS, self.call_with(marker))
 
 
 class Link:
