@@ -14,7 +14,7 @@ lazy import asyncio
 from ._child import Child, Message, Ticket, fork_lock, may_wait, start_thread, write_listeners
 from ._errors import Closed, Error, InvalidArgument, Unavailable
 from ._flag import Flag, Stop, check_stop
-from ._link import KEY_SETTINGS, Link
+from ._link import Link
 
 # The keys are in a hash trie of dictionaries, which are never changed. An update copies one path
 # and shares the rest, so neither it nor a comparison of two views looks at the unchanged keys.
@@ -203,7 +203,8 @@ class _Follower:
         if not any(one.startswith(key) if is_prefix else one == key for one in answer["changed"]):
             return
         is_same_store = all(
-            child.environment.get(name) == self.link._environment.get(name) for name in KEY_SETTINGS
+            child.environment.get(name) == self.link._environment.get(name)
+            for name in ("CONCLAVE_ENDPOINTS", "CONCLAVE_NAMESPACE", "CONCLAVE_SETTINGS_FILE")
         )
         if is_same_store and answer["revision"] > self.goal.revision:
             self.goal = _Goal(answer["revision"])

@@ -73,6 +73,10 @@ def _now_ns() -> int:
     return time.clock_gettime_ns(time.CLOCK_BOOTTIME)
 
 
+class _OwnPopen(subprocess.Popen[bytes]):
+    __init__ = subprocess.Popen.__init__  # as it is before observe_processes() wraps it
+
+
 class Ticket:
     """A request: its answer and, if it asks for a hold, what becomes of that hold."""
 
@@ -95,7 +99,8 @@ class Ticket:
         # For a member of a group: whether each shard is wanted, by its number, fence and key.
         self.shards: dict[tuple[int, int, str], bool] = {}
         self.on_change: Callable[[], None] = lambda: None  # also for the answer and the loss
-        self.before_loss: Callable[[], None] = lambda: None  # It kills the hold's subprocesses.
+        self.kill_subprocesses: Callable[[], bool] = lambda: False  # says whether there were any
+        self.is_interrupted = False  # The loss has terminated a subprocess.
 
     def wait(self, stop: Stop | None = None) -> None:
         """Returns with an answer, which is an error if this thread cannot wait for the child's."""
@@ -113,8 +118,8 @@ class Ticket:
 
     def lose(self, message: str) -> None:
         self.loss = message
-        if not self.is_released:
-            self.before_loss()
+        if not (self.is_released or self.is_interrupted):
+            self.is_interrupted = self.kill_subprocesses()
         # Whoever wakes for one of the flags must find the other one set too.
         self.lost._is_set = self.over._is_set = True
         self.lost._set()
@@ -165,7 +170,7 @@ class Child:
             self._output, stdout = self._pipe()
             self._errors, stderr = self._pipe()
             # In a session of its own, the terminal's Ctrl-C and Ctrl-Z do not reach it.
-            self._process = subprocess.Popen(
+            self._process: subprocess.Popen[bytes] = _OwnPopen(
                 command,
                 env=environment,
                 stdin=stdin,
@@ -373,7 +378,7 @@ class Child:
         self._take_requests()
         for ticket in (*self._holds.values(), *self._unanswered.values()):
             if ticket.is_task:
-                ticket.before_loss()
+                ticket.is_interrupted = ticket.kill_subprocesses()
                 self.release(ticket, *self.failure)
         if not self._ended:
             self._take_requests()
@@ -501,8 +506,7 @@ class Child:
                 ticket.on_state(message["state"])
             ticket.give_answer(message)
         elif event == "lost" and (ticket := self._holds.pop(message["of"], None)):
-            if message.get("terminating"):
-                ticket.before_loss = lambda: None  # The child gives them time to exit.
+            ticket.is_interrupted = "terminating" in message
             self._lose(ticket, message["message"])
         elif event == "state" and (ticket := self._registrations.get(message["of"])):
             if ticket.on_state:
@@ -538,6 +542,8 @@ class Child:
         if self._has_greeted or status < 0:
             how = f"was killed by signal {-status}" if status < 0 else f"exited with {status}"
             return "child_ended", f"the child process conclave {how}" + (said and f": {said}")
+        if "ulimit -" in said:  # It lacks threads or descriptors, and names the limit.
+            return "unavailable", said
         if status not in (1, _USAGE_STATUS):
             return "program", f"{self._program} does not start: {said}"
         return "settings", said

@@ -54,12 +54,15 @@ class Flag:
     def __init__(self, refresh: Callable[[], None] = lambda: None) -> None:
         self._refresh = refresh
         self._is_set = False
+        self._was_seen = False  # Somebody has found it set.
         self._wakers: set[Callable[[], object]] = set()
 
     def is_set(self) -> bool:
         if not self._is_set:
             self._refresh()
-        return self._is_set
+        if is_set := self._is_set:
+            self._was_seen = True
+        return is_set
 
     def __bool__(self) -> bool:
         return self.is_set()

@@ -16,11 +16,11 @@ lazy import asyncio
 lazy import inspect
 
 from ._child import Message, Ticket, may_wait
-from ._errors import InvalidArgument, Lost, Timeout, is_stop
+from ._errors import InvalidArgument, Lost, Timeout, Unavailable, is_stop
 from ._flag import Flag, Stop
 from ._keys import Transactions
 from ._link import Link, answer_of, milliseconds
-from ._subprocesses import guard_thread
+from ._subprocesses import guard_thread, unguard_thread
 
 
 def encoded(value: str | bytes) -> str:
@@ -195,9 +195,12 @@ class Hold(Transactions):
             raise
 
     def _guard_subprocesses(self) -> None:
-        # The tasks of asyncio share a thread, so their subprocesses cannot be told apart.
-        if isinstance(_caller(), threading.Thread) and not self._request.get("leave_running"):
-            guard_thread(self._ticket)
+        if self._request.get("leave_running"):
+            return
+        guard_thread(self._ticket)
+        if not isinstance(_caller(), threading.Thread):
+            # Once the block awaits, other tasks may start subprocesses on this thread.
+            asyncio.get_running_loop().call_soon(unguard_thread, self._ticket)
 
     def _excludes(self, request: Message) -> bool:
         """Whether another request for the same name is sure to wait for this hold."""
@@ -213,7 +216,7 @@ class Hold(Transactions):
 
     def _send_release(self) -> Ticket | None:
         ticket = self._ticket
-        self._is_given_back = True
+        self._is_given_back = ticket.lost._was_seen = True
         try:
             ticket.child.catch_up()
         finally:
@@ -428,16 +431,18 @@ class Contender[H: Hold]:
         return {**self._request, "label": label}
 
     def _get(self, stop: Stop | None = None, changes: Message | None = None) -> H:
-        holds: list[H] = []
-        with self._asking(changes) as request:
-            self._link.call(*self._call_of(holds, stop, request))
-        return holds.pop()
+        while True:
+            holds: list[H] = []
+            with self._asking(changes) as request:
+                self._link.call(*self._call_of(holds, stop, request))
+                return holds.pop()
 
     async def _get_async(self, stop: Stop | None = None, changes: Message | None = None) -> H:
-        holds: list[H] = []
-        with self._asking(changes) as request:
-            await self._link.call_async(*self._call_of(holds, stop, request))
-        return holds.pop()
+        while True:
+            holds: list[H] = []
+            with self._asking(changes) as request:
+                await self._link.call_async(*self._call_of(holds, stop, request))
+                return holds.pop()
 
     def _call_of(
         self, holds: list[H], stop: Stop | None, request: Message
@@ -453,10 +458,10 @@ class Contender[H: Hold]:
         return request, prepare, self._stop if stop is None else stop
 
     def _own_holds(self) -> list[Hold]:
-        """Those of the same name, whose blocks the calling thread or task has entered."""
+        """Those of the same name and connection, whose blocks the caller has entered."""
         holds = [b.hold for each in _entered.get() if (b := each()) and b.owner is _caller()]
         holds = [hold for hold in holds if hold._ticket.subject == self._subject and hold.held]
-        return [hold for hold in holds if self._link.has_same_keys(hold._ticket.owner)]
+        return [hold for hold in holds if hold._ticket.owner is self._link]
 
     @contextmanager
     def _asking(self, changes: Message | None) -> Iterator[Message]:
@@ -474,6 +479,9 @@ class Contender[H: Hold]:
                 request["timeout_ms"] = 0
         try:
             yield request
+        except Unavailable:
+            if not may_hang:  # Otherwise the caller asks again, as its wait outlasts outages.
+                raise
         except Timeout:
             if may_hang:
                 raise InvalidArgument(f"{problem}, and a writer waits for it") from None

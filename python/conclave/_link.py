@@ -27,9 +27,6 @@ _SETTING = re.compile(
     "|(COMMAND|DIAL)_TIMEOUT|AUTO_SYNC_INTERVAL)$"
 )
 
-# Connections that agree in these see the same keys.
-KEY_SETTINGS = ("CONCLAVE_ENDPOINTS", "CONCLAVE_NAMESPACE", "CONCLAVE_SETTINGS_FILE")
-
 all_links: weakref.WeakSet[Link] = weakref.WeakSet()
 
 
@@ -133,13 +130,6 @@ class Link:
     def last_child(self) -> Child | None:
         """Starts none. The child may have ended, or may belong to the parent of this process."""
         return self.stand_in.last_child() if self.stand_in else self._child
-
-    def has_same_keys(self, other: object) -> bool:
-        """Whether the other is a link whose settings name the same cluster and namespace."""
-        if not isinstance(other, Link):
-            return False
-        ours, theirs = ((each.stand_in or each)._environment for each in (self, other))
-        return all(ours.get(name) == theirs.get(name) for name in KEY_SETTINGS)
 
     def set_endpoints(self, endpoints: str | Iterable[str]) -> None:
         change = _change_of(endpoints)

@@ -13,9 +13,12 @@ import threading
 import weakref
 from contextlib import suppress
 from multiprocessing.process import BaseProcess
-from pathlib import Path
+from subprocess import Popen
+from threading import Thread
+from typing import Any
 
 from ._child import Ticket, fork_lock
+from ._errors import Lost
 
 # These start in whichever thread first needs them, and serve all threads. The child has this list
 # of command lines too.
@@ -49,8 +52,8 @@ def _all_children_of(process: int) -> set[int]:
 
 
 def _is_helper(process: int) -> bool:
-    with suppress(OSError):
-        return any(map(Path(f"/proc/{process}/cmdline").read_bytes().__contains__, _HELPERS))
+    with suppress(OSError), open(f"/proc/{process}/cmdline", "rb") as file:
+        return any(map(file.read().__contains__, _HELPERS))
     return False
 
 
@@ -79,15 +82,16 @@ class _Guard:
         request = {"op": "guard_thread", "of": ticket.id, "thread": self.thread}
         ticket.child.send(ticket.child.ticket(), {**request, "spare": spare, "forked": forked})
 
-    def kill(self) -> None:
+    def kill(self) -> bool:
         """For a loss that the child does not handle, as when the child itself has died."""
         if self.pid != os.getpid():
-            return
+            return False
         helpers = set(filter(_is_helper, _all_children_of(self.pid)))
         own = self.forked & set().union(*map(_all_children_of, helpers))
         with suppress(OSError):
             own |= _children_of("self", self.thread) - self.earlier - _shared - helpers
-        _kill_trees(own)
+        _kill_trees(own.copy())
+        return bool(own)
 
 
 def guard_thread(ticket: Ticket) -> None:
@@ -100,8 +104,28 @@ def guard_thread(ticket: Ticket) -> None:
         ticket.child.warn(f"subprocesses would outlive a loss of {ticket.subject}: {error}")
         return
     with fork_lock():
-        ticket.before_loss, _guards[ticket] = guard.kill, guard
+        ticket.kill_subprocesses, _guards[ticket] = guard.kill, guard
         guard.report(ticket)
+
+
+def unguard_thread(ticket: Ticket) -> None:
+    with fork_lock():
+        if (guard := _guards.pop(ticket, None)) and not ticket.over._is_set:
+            guard.thread, guard.forked = 0, set()
+            guard.report(ticket)
+
+
+def _check_start() -> None:
+    """Keeps a program that has overlooked the end of one step from starting the next.
+
+    One that knows of the loss, or handles an exception, may be cleaning up.
+    """
+    for ticket, guard in _guards.copy().items():
+        is_known = ticket.over._was_seen or ticket.lost._was_seen or sys.exception()
+        if guard.thread == threading.get_native_id() and not is_known:
+            ticket.child.catch_up()
+            if ticket.is_interrupted:
+                raise Lost(ticket.loss)
 
 
 def _note(processes: set[int], *, are_shared: bool) -> None:
@@ -127,18 +151,25 @@ def _mark_fork_server() -> None:
 
 @functools.cache
 def observe_processes() -> None:
-    """Wraps two methods, because Python has no hook for a process's start or a thread's end."""
-    start, delete = BaseProcess.start, vars(threading.Thread).get("_delete")
+    """Wraps three methods, because Python has no cheap hook for these starts and ends."""
+    popen: Any = Popen.__init__
+    start, delete = BaseProcess.start, vars(Thread).get("_delete")
+
+    @functools.wraps(popen)
+    def open_process(*args: Any, **kwargs: Any) -> None:
+        _check_start()
+        popen(*args, **kwargs)
 
     @functools.wraps(start)
     def start_process(self: BaseProcess) -> None:
         module = str(getattr(vars(self).get("_target"), "__module__", ""))
+        _check_start()
         _mark_fork_server()
         start(self)
         if self.pid:
             _note({self.pid}, are_shared=module.endswith(_POOLS))
 
-    def end_thread(self: threading.Thread) -> None:
+    def end_thread(self: Thread) -> None:
         # Linux is about to list this thread's children as those of the main thread.
         with suppress(OSError):
             if children := _children_of("self", threading.get_native_id()):
@@ -146,5 +177,6 @@ def observe_processes() -> None:
         if delete:
             delete(self)
 
+    Popen.__init__ = open_process  # type: ignore[method-assign]
     BaseProcess.start = start_process  # type: ignore[method-assign]
-    threading.Thread._delete = end_thread  # type: ignore[attr-defined]
+    Thread._delete = end_thread  # type: ignore[attr-defined]

@@ -137,9 +137,8 @@ class Ownership(PythonRig):
 
         self.assertRaisesRegex(conclave.InvalidArgument, "outer `with`", asyncio.run, nest())
         with customer():
-            for inner in customer(), self.c.lock("a", stop=threading.Event()), self.connect().lock("a"):
+            for inner in customer(), self.c.lock("a", stop=threading.Event()):
                 self.assertRaisesRegex(conclave.InvalidArgument, "outer `with`", inner.__enter__)
-            self.connect(namespace="/other/").lock("a").acquire().release()
         with contextlib.ExitStack() as stack:
             enter(stack)
             self.assertRaisesRegex(conclave.InvalidArgument, "outer `with`", enter, stack)
@@ -294,6 +293,15 @@ class Outages(PythonRig):
                 self.store.send_signal(signal.SIGSTOP)
             self.store.send_signal(signal.SIGCONT)
             self.assertFalse(hold.lost)
+
+    def test_a_nested_reader_waits_through_an_outage(self) -> None:
+        c = self.connect(ttl=60, command_timeout=1)
+        self.addCleanup(self.store.send_signal, signal.SIGCONT)
+        with c.lock("a", shared=True):
+            self.store.send_signal(signal.SIGSTOP)
+            threading.Timer(8, self.store.send_signal, [signal.SIGCONT]).start()
+            with c.lock("a", shared=True) as inner:
+                self.assertTrue(inner.held)
 
     def test_a_program_does_not_wait_behind_its_own_lost_session(self) -> None:
         c = self.connect(ttl=8)

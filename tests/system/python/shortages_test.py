@@ -35,6 +35,12 @@ class Shortages(PythonRig):
                 self.assertEqual(os.listdir("/proc/self/fd"), descriptors)
         self.assertGreater(limit, 3)
 
+    def test_a_child_without_descriptors(self) -> None:
+        program = self.folder / "limited"
+        program.write_text('#!/bin/sh\nulimit -n 8\nexec conclave "$@"\n')
+        program.chmod(0o755)
+        self.assertRaisesRegex(conclave.Unavailable, "file descriptors", self.connect(program=program).put, "k", "v")
+
     def test_a_cache_without_a_thread(self) -> None:
         c = self.connect()
         c.put("k", "v")

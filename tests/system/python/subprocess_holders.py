@@ -1,4 +1,5 @@
 """Programs that run subprocesses under a hold. Each subprocess keeps a lock on the file with its name."""
+import asyncio
 import concurrent.futures
 import contextlib
 import ctypes
@@ -68,6 +69,25 @@ def leader() -> None:
     for _ in conclave.connect(ttl=5).election("q").terms("me"):
         subprocess.run(keep("own"))
         return
+
+
+def steps(place: str) -> None:
+    """It ignores how its first step has ended."""
+    async def in_task(*, awaits: bool) -> None:
+        with c.lock("q") as lock:
+            if awaits:
+                await asyncio.sleep(0)
+            subprocess.run(keep("own"))
+            with contextlib.suppress(conclave.Lost):
+                subprocess.run(["touch", "second"])
+            c.get("k")  # This may need a new child.
+            assert not lock.held
+            subprocess.run(["touch", "cleanup"])
+
+    c = conclave.connect(ttl=5)
+    with contextlib.suppress(conclave.Lost, StopIteration):
+        job = in_task(awaits=place == "awaiting")
+        job.send(None) if place == "thread" else asyncio.run(job)
 
 
 def among_others(method: str) -> None:

@@ -78,6 +78,27 @@ class Losses(SubprocessRig):
         self.succeed(holder)
         self.until("their end", lambda: not self.running(["own"]))
 
+    def test_no_step_follows_a_terminated_one_unless_the_program_knows(self) -> None:
+        for place, cause in ("thread", "deletion"), ("thread", "child"), ("task", "deletion"):
+            with self.subTest(place=place, cause=cause):
+                holder = self.holder("steps", place)
+                if cause == "child":
+                    os.kill(self.children(holder.pid)[0], signal.SIGKILL)
+                else:
+                    self.do("del", self.queue("q")[0])
+                self.finish(holder)
+                self.assertFalse((self.folder / "second").exists())
+                (self.folder / "cleanup").unlink()
+
+    def test_a_block_that_has_let_other_tasks_run_ends_none(self) -> None:
+        holder = self.holder("steps", "awaiting")
+        self.do("del", self.queue("q")[0])
+        self.until("the loss", lambda: "lost the lock q" in self.recent())
+        self.assertNotIn("terminating", self.recent())
+        self.assertEqual(self.running(["own"]), ["own"])
+        self.end(["own"])
+        self.succeed(holder)
+
     def test_a_loss_ends_nothing_that_others_use(self) -> None:
         c, spared = self.connect(), ["earlier", "thread", "threads_process", "ended_thread"]
         self.addCleanup(self.end, ["cleanup"])

@@ -16,7 +16,9 @@ import conclave
 
 
 def command(*words):
-    return subprocess.run(["conclave", *map(str, words)], check=True, capture_output=True, text=True).stdout
+    """It stands for an operator. As a subprocess of the holder's thread, it would end with the hold that it breaks."""
+    with ThreadPoolExecutor(1) as pool:
+        return pool.submit(subprocess.run, ["conclave", *map(str, words)], check=True, capture_output=True, text=True).result().stdout
 
 
 def until(condition):

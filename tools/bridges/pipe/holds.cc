@@ -66,6 +66,15 @@ Result<Json> empty_answer(const Result<void>& done) {
   return done ? Result<Json>(Json::object()) : done.error();
 }
 
+void send_loss(Output& output, RequestId id, const std::string& what, const std::string& why,
+               const std::vector<pid_t>& terminated) {
+  Json event{{"event", "lost"}, {"of", id}};
+  const std::string names = terminated.empty() ? "" : "; terminating " + names_of(terminated);
+  event["message"] = formatted("lost {}: {}{}", what, why, names);
+  if (!terminated.empty()) event["terminating"] = true;
+  output.send(event);
+}
+
 // A package also releases what it has lost or dropped, so a run ends only if the request says so.
 Result<void> end_run(Permit& permit, const std::string& outcome) {
   if (outcome == "paused") return permit.release_paused();
@@ -493,11 +502,7 @@ void Holds::watch(RequestId id) {
 
   std::string why = refusal() ? refusal()->message : "the session was not renewed in time";
   if (is_overdue) why = "no heartbeat came in time";
-  if (!processes.empty()) why += "; terminating " + names_of(processes);
-  calls_.output().send({{"event", "lost"},
-                        {"of", id},
-                        {"message", formatted("lost {}: {}", hold.what, why)},
-                        {"terminating", !processes.empty()}});
+  send_loss(calls_.output(), id, hold.what, why, processes);
   // An overdue handle leaves its run unfinished, and uses its task's attempt. An outage uses none.
   const bool expires = is_overdue || task(id) == nullptr;
   const auto release = [expires, handle = hold.handle] {
@@ -513,14 +518,15 @@ void Holds::watch(RequestId id) {
 void Holds::lose(RequestId id) {
   const Hold& hold = held_.at(id);
   // A program whose hold has run out knows that by itself, and may have begun to clean up.
-  if (hold.thread && !hold.is_running_short) {
-    endings_.push_back({.left = subprocesses_of(*hold.thread)});
+  std::vector<pid_t> processes;
+  if (hold.thread && !hold.is_running_short) processes = subprocesses_of(*hold.thread);
+  if (!processes.empty()) {
+    endings_.push_back({.left = processes});
     watch_at(calls_.executor().now());
   }
   const auto loss = std::visit([](const auto& each) { return each.why_lost(); }, *hold.handle);
   const std::string why = loss ? loss->message : "the session has ended";
-  calls_.output().send(
-      {{"event", "lost"}, {"of", id}, {"message", formatted("lost {}: {}", hold.what, why)}});
+  send_loss(calls_.output(), id, hold.what, why, processes);
   auto* const lock = std::get_if<ReadWriteLock>(hold.handle.get());
   if (lock == nullptr) return give_back(id, [](const Result<void>&) {});
   // The program may still be at work, so the key of a broken lock stays until its lease has ended.
