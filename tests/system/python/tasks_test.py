@@ -20,7 +20,8 @@ with conclave.connect() as c:
         with task:
             task.save_checkpoint("half")
             print("working", flush=True)
-            time.sleep(600)
+            for _ in range(6000):  # A signal that comes just before a sleep does not interrupt it.
+                time.sleep(0.1)
 """
 
 
