@@ -22,6 +22,18 @@ with conclave.connect(sys.argv[2], program=sys.argv[3], ttl=600).lock("a") as he
     open("lost", "w").close()
     time.sleep(600)
 """
+PYTHON_LEADER_WITH_PERMIT = """
+import sys, time
+sys.path.insert(0, sys.argv[1])
+import conclave
+c = conclave.connect(sys.argv[2], program=sys.argv[3], ttl=600)
+with c.election("a").campaign("one") as term, c.semaphore("s", initial_limit=1, id="a") as permit:
+    open("ready", "w").close()
+    while term.held or permit.held:
+        time.sleep(0.05)
+    open("lost", "w").close()
+    time.sleep(600)
+"""
 
 
 class OnConclaved(Rig):
@@ -100,6 +112,16 @@ class OnConclaved(Rig):
         self.assertEqual(len(self.queue()), 2)
         holder.kill()
         self.assertEqual([breaker.wait(60), waiter.wait(60)], [0, 0], self.recent())
+
+    def test_a_python_leader_with_a_permit_keeps_the_waiters_out_until_it_exits(self) -> None:
+        holder = self.start(sys.executable, "-B", "-c", PYTHON_LEADER_WITH_PERMIT, PACKAGE, self.endpoints, BIN / "conclave")
+        self.until("the holder", (self.folder / "ready").exists)
+        breakers = [self.conclave("elect", "a", "--break", self.queue()[0]["fence"]), self.conclave("semaphore", "s", "--release", "a")]
+        self.until("the loss", (self.folder / "lost").exists)
+        time.sleep(1)  # A wrong release needs some time to show.
+        self.assertEqual([each.poll() for each in breakers], [None, None], self.recent())
+        holder.kill()
+        self.assertEqual([each.wait(60) for each in breakers], [0, 0], self.recent())
 
     def test_the_rights_for_the_lock_are_enough(self) -> None:
         for line in ("user add root:secret", "user grant-role root root", "user add ann:secret", "role add a",

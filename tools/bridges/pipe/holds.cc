@@ -521,10 +521,9 @@ void Holds::lose(RequestId id) {
   const std::string why = loss ? loss->message : "the session has ended";
   calls_.output().send(
       {{"event", "lost"}, {"of", id}, {"message", formatted("lost {}: {}", hold.what, why)}});
-  auto* const lock = std::get_if<ReadWriteLock>(hold.handle.get());
-  if (lock == nullptr) return give_back(id, [](const Result<void>&) {});
-  // The program may still be at work, so the key of a broken lock stays until its lease has ended.
-  lock->heartbeat(Duration::max());
+  if (task(id) != nullptr) return give_back(id, [](const Result<void>&) {});
+  // The program may still be at work, so the key of a broken hold stays until its lease has ended.
+  std::visit([](const auto& each) { each.heartbeat(Duration::max()); }, *hold.handle);
   const auto drop = [handle = held_.extract(id).mapped().handle](const Error&) {};
   calls_.executor().post([this, drop, end = calls_.executor().now() + 2 * calls_.options().ttl] {
     waits_->add({.deadline = end, .attempt = [] { return false; }, .fail = drop});
