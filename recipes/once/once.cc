@@ -251,7 +251,7 @@ Result<TickAnswer> Once::begin(const AcquireOptions& wait) {
     const Duration pause =
         std::clamp<Duration>((executor.now() - began) / 8, kPause, kLongestPause);
     if (is_over && executor.now() + pause >= std::max(*wait.deadline, began) + kLastAsk) {
-      return Error{Errc::timed_out,
+      return Error{Errc::would_block,
                    "the wait timed out before the machine that holds the job " + name_ +
                        " showed that it is alive, so the job may not get done; wait longer"};
     }

@@ -135,7 +135,7 @@ class Once {
   // At `wait.deadline` it takes up to 5 s more to learn the state, and returns that. Set a deadline
   // at most `every` ahead. After an error no run has begun here. Errors: those of check(), and
   // those of Mutex::acquire() except not_held; invalid_argument if the session is a lasting one;
-  // timed_out if it is still unknown whether the holder is alive.
+  // would_block if it is still unknown after those 5 s whether the holder is alive.
   Result<TickAnswer> begin(const AcquireOptions& wait = {});
 
   // invalid_argument, with the field's name.
