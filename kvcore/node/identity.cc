@@ -181,7 +181,9 @@ Result<Identity> new_identity(const NodeOptions& options) {
   if (!identity) return identity;
   // Single servers with the default peer URL would all get one id, and a client that lists two of
   // them could not tell that they are different clusters.
-  if (options.listens_only_for_others && urls_of_others(options).empty()) {
+  const bool has_default_url =
+      options.peer_urls == std::vector<std::string>{"http://localhost:2380"};
+  if (has_default_url && !options.listen_peer_urls.empty() && urls_of_others(options).empty()) {
     identity->cluster_id = id_of(hex(identity->cluster_id) + own_fingerprint() + options.name +
                                  joined(options.client_urls));
   }

@@ -112,7 +112,8 @@ std::string describe_obstacle(const EmptyMember& member, const ListedPeers& peer
   if (!silent.empty()) {
     return "no answer from " + silent +
            "; a cluster is founded only when every member of --initial-cluster has answered"
-           ". If this cluster has never run, --initial-cluster-state new founds it without them";
+           ". If this cluster has never run, you can found it without them: start each of the "
+           "other members once with --initial-cluster-state new";
   }
   const auto differs = [&](const ListedPeer& peer) { return !founds_same_cluster(member, peer); };
   return "the answers from " + names_of_peers(peers, differs) +

@@ -276,9 +276,10 @@ class Clusters(StatusRig):
                 self.until("a refusal", lambda login=login: "in different clusters" in self.run_conclave(*login, "lock", "deploy", "--", "true").stderr)
 
     def test_no_recipe_starts_its_command_while_two_clusters_answer(self) -> None:
-        """The servers have the default settings, and so the same peer URL."""
+        """The servers advertise the same peer URL, which is the default."""
         ports = self.port(), self.port()
-        servers = [self.start(BIN / "conclaved", "--data-dir", port, "--listen-client-urls", f"http://127.0.0.1:{port}") for port in ports]
+        servers = [self.start(BIN / "conclaved", "--data-dir", port, "--listen-client-urls", f"http://127.0.0.1:{port}",
+                              "--listen-peer-urls", f"http://127.0.0.1:{self.port()}") for port in ports]
         for port in ports:
             self.endpoints = f"127.0.0.1:{port}"
             self.until("a store", lambda: self.conclave("rollout", "start", "os", "--version", 1).wait() == 0)
