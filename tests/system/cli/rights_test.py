@@ -121,12 +121,19 @@ class OnConclaved(Rig):
         self.assertEqual(self.start(BIN / "conclave", "--endpoints", self.endpoints, self.user_for(), "status", output="screen").wait(), 2)
         self.assertIn("this user may read no key", (self.folder / "screen").read_text())
 
+    def test_a_grant_of_nothing_is_an_error(self) -> None:
+        self.user_for()
+        grant = "--user=root:secret", "role", "grant-permission", "u1"
+        for command in "status", "console":
+            self.assertEqual(self.conclave(*grant, "--for", command).wait(), 123, command)
+            self.do(*grant, "--for", command, "--for", "lock deploy")
+
     def test_a_further_grant_takes_nothing_away(self) -> None:
         self.do(self.user_for("register web", "discover web"), "override", "web", "a", "--weight=5")
 
     def test_a_wrong_line_grants_nothing(self) -> None:
         self.user_for()
-        for line in ("", "lock", "lock ''", "lock +elect", "elect +svc", "elect db --register", "lok x", "auth disable", "status", "console", "lock 'x\\"):
+        for line in ("", "lock", "lock ''", "lock +elect", "elect +svc", "elect db --register", "lok x", "auth disable", "lock 'x\\"):
             self.assertEqual(self.conclave("--user=root:secret", "role", "grant-permission", "u1", "--for", "lock good", "--for", line).wait(), 123, line)
         self.assertNotIn("good", self.root("role", "get", "u1"))
 

@@ -219,11 +219,6 @@ Result<std::vector<Right>> rights_of_line(const std::string& line, std::string k
   Needs needs{*command};
   row->collect(needs);
   if (needs.lacks_name) return usage_error("it needs the name of what it works on");
-  if (needs.rights.empty()) {
-    return usage_error(
-        "this would grant nothing, because the command shows whatever its user may read. To let "
-        "it see everything, run: conclave role grant-permission ROLE read '' --prefix");
-  }
   // The keys of the lock "+elect" would be those of all elections.
   const auto is_foreign = [](const Right& right) { return right.key.starts_with('+'); };
   if (((row->verb == "lock" || row->verb == "unlock") &&
@@ -259,6 +254,11 @@ Result<std::vector<Right>> rights_for(const std::vector<std::string>& lines,
     if (!rights)
       return usage_error("--for " + shell_word(printable(line)) + ": " + rights.error().message);
     for (const Right& right : *rights) add_right(all, right);
+  }
+  if (!lines.empty() && all.empty()) {
+    return usage_error(
+        "--for would grant nothing, because status and console show whatever their user may read. "
+        "To let them see everything, run: conclave role grant-permission ROLE read '' --prefix");
   }
   return all;
 }
