@@ -39,7 +39,7 @@ class Upgrade(unittest.TestCase):
         for settings in ('CATALOG_OPTIONS="--listen :8500"', "XDS_OPTIONS=--listen=10.0.0.2:18000 --listen-metrics 127.0.0.1:1\r",
                          "FLEETLOCK_OPTIONS=--cert-file a --key-file b \\\n  --listen [::]:3333", "CONSOLE_OPTIONS = '--listen ops:2390'"):
             with self.subTest(settings):
-                self.assertIn("CONCLAVE_TRUST_NETWORK=true", self.refusal("conclave", "upgrade", "0.11.0-1", settings=settings))
+                self.assertIn("add --trust-network to", self.refusal("conclave", "upgrade", "0.11.0-1", settings=settings))
                 self.assertEqual(self.refusal("conclave", "upgrade", "0.12.0-1", settings=settings), "")
                 for choice in "true", "false":
                     self.assertEqual(self.refusal("conclave", "upgrade", "0.11.0-1", settings=f"{settings}\nCONCLAVE_TRUST_NETWORK={choice}"), "")
