@@ -178,7 +178,7 @@ class OneHost(NamespaceRig):
 
     def test_a_bare_namespace_must_be_chosen(self) -> None:
         self.inside("/app2/", "put k v")
-        self.assertIn("--bare-namespace", self.inside("/app", "del --prefix ''", 123))
+        self.assertIn("--bare-namespace", self.inside("/app", "del --from-key ''", 123))
         self.inside("/app", "--bare-namespace semaphore s --limit 1 --id h -- sh -c 'conclave checkpoint put a && conclave put k v'")
         self.assertLessEqual({"/app2/k", "/appk"}, set(self.keys()))
         self.inside("/app", "--bare-namespace put job/stray v")
