@@ -275,26 +275,6 @@ class Clusters(StatusRig):
                 self.assertRegex(self.findings(*login)["! split"], either)
                 self.until("a refusal", lambda login=login: "in different clusters" in self.run_conclave(*login, "lock", "deploy", "--", "true").stderr)
 
-    def test_no_recipe_starts_its_command_while_two_clusters_answer(self) -> None:
-        """The servers advertise the same peer URL, which is the default."""
-        ports = self.port(), self.port()
-        servers = [self.start(BIN / "conclaved", "--data-dir", port, "--listen-client-urls", f"http://127.0.0.1:{port}",
-                              "--listen-peer-urls", f"http://127.0.0.1:{self.port()}") for port in ports]
-        for port in ports:
-            self.endpoints = f"127.0.0.1:{port}"
-            self.until("a store", lambda: self.conclave("rollout", "start", "os", "--version", 1).wait() == 0)
-            self.do("tasks", "add", "queue", *range(100))
-        self.endpoints = ",".join(f"127.0.0.1:{port}" for port in ports)
-        for line in ("lock a", "lock a --shared", "elect b me", "semaphore c --limit 1", "semaphore d --limit 1 --durable --pinned --id run --state-dir pin",
-                     "once e --every 1s", "tasks work queue --until-empty", "rollout run os --state-dir host"):
-            with self.subTest(line):
-                ended = self.run_conclave(*line.split(), "--", "touch", "started")
-                self.assertIn("nothing is acquired", ended.stderr)
-                self.assertFalse((self.folder / "started").exists())
-        servers[1].kill()
-        servers[1].wait()
-        self.do("lock", "a", "--", "true")
-
     def test_a_dead_member_is_a_problem_for_a_user_without_rights(self) -> None:
         members = self.start_store(self.program, 3)
         for line in ["user add root:secret", "user add ann:hidden", "auth enable"]:
@@ -318,6 +298,28 @@ class Clusters(StatusRig):
             self.start(*words, "--force-new-cluster")
             self.until("a member", lambda port=port: ask(port, "/health")[0] == 200)
         self.assertIn("! split", self.findings())
+
+
+class TwoSingleServers(StatusRig):
+    def test_no_recipe_starts_its_command_while_two_clusters_answer(self) -> None:
+        """The servers advertise the same peer URL, which is the default."""
+        ports = self.port(), self.port()
+        servers = [self.start(BIN / "conclaved", "--data-dir", port, "--listen-client-urls", f"http://127.0.0.1:{port}",
+                              "--listen-peer-urls", f"http://127.0.0.1:{self.port()}") for port in ports]
+        for port in ports:
+            self.endpoints = f"127.0.0.1:{port}"
+            self.until("a store", lambda: self.conclave("rollout", "start", "os", "--version", 1).wait() == 0)
+            self.do("tasks", "add", "queue", *range(100))
+        self.endpoints = ",".join(f"127.0.0.1:{port}" for port in ports)
+        for line in ("lock a", "lock a --shared", "elect b me", "semaphore c --limit 1", "semaphore d --limit 1 --durable --pinned --id run --state-dir pin",
+                     "once e --every 1s", "tasks work queue --until-empty", "rollout run os --state-dir host"):
+            with self.subTest(line):
+                ended = self.run_conclave(*line.split(), "--", "touch", "started")
+                self.assertIn("nothing is acquired", ended.stderr)
+                self.assertFalse((self.folder / "started").exists())
+        servers[1].kill()
+        servers[1].wait()
+        self.do("lock", "a", "--", "true")
 
 
 class RolesOnEtcd(Roles):
