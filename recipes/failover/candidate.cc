@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <exception>
 #include <functional>
+#include <future>
 #include <list>
 #include <mutex>
 #include <optional>
@@ -345,22 +346,24 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       const Leadership& term = terms_.emplace_back(Leadership(turn_));
       const std::stop_token over = term_over_.get_token();
       lock.unlock();
-      const bool promoted = !options_.on_leader || options_.on_leader(term, over).has_value();
+      // The work's thread comes first, so that no service is promoted whose work cannot begin.
+      std::jthread worker;
+      std::promise<bool> may_work;
+      const auto work_if_promoted =
+          [this, &term, may = may_work.get_future().share()](const std::stop_token& stop) {
+            if (may.get()) work(term, stop);
+          };
+      const Result<void> started = try_to_start([&] {
+        if (options_.while_leading) worker = std::jthread(work_if_promoted);
+      });
+      const bool promoted = started && (!options_.on_leader || options_.on_leader(term, over));
       if (promoted || !over.stop_requested()) {
         report(promoted ? Report::promoted : Report::promotion_failed);
       }
       lock.lock();
       promoted_ = promoted;
-      std::jthread worker;
-      if (options_.while_leading && promoted && !stops_) {
-        const Result<void> started = try_to_start([&] {
-          worker = std::jthread([this, &term](const std::stop_token& stop) { work(term, stop); });
-        });
-        if (!started) {
-          trouble_ = started.error();
-          report(Report::resigned);
-        }
-      }
+      if (!started) trouble_ = started.error();
+      may_work.set_value(promoted && !stops_);
       wait_for_end_of_term(lock);
       // The core keeps the leader's key until the report below, so no successor overlaps the work.
       lock.unlock();
