@@ -174,8 +174,8 @@ void Client::Destroy::operator()(Impl* impl) const {
     });
     // gRPC starts a thread when it shuts down.
     const ScopedSignalMask blocked;
-    self->channels.reset();
     client::note_client_ended();
+    self->channels.reset();
     self->loop.retire();
   };
   if (is_own_thread) return end_on_other_thread(impl->loop, std::move(end));

@@ -20,6 +20,7 @@ namespace conclave::client {
 namespace {
 
 std::atomic<bool> has_bandwidth_probes = true;
+std::atomic<bool> is_kept = false;  // until the process exits
 
 // gRPC runs until its pause before the next attempt to connect is over, which takes up to 1.2 s.
 constexpr std::chrono::milliseconds kGrpcStopPatience{1500};
@@ -61,6 +62,13 @@ void note_client_ended() {
     if (forks_with_grpc_running) has_inherited_grpc = true;
   });
   CONCLAVE_CHECK(registered == 0, "no memory for a fork handler");
+  // gRPC cannot stop after one of its threads has failed to start: it waits for that thread for
+  // ever. So it is left running in a process that is close to its limit.
+  constexpr int kSpareThreads = 16;
+  const bool would_stop = live_clients == 1 && !is_kept && !has_inherited_grpc;
+  if (would_stop && grpc_is_initialized() != 0 && !check_spare(kSpareThreads, 0)) {
+    keep_grpc_until_exit();
+  }
   last_client_ended_at = std::chrono::steady_clock::now();
   --live_clients;
 }
@@ -90,6 +98,7 @@ void keep_openssl_at_exit() {
 void keep_grpc_until_exit() {
   keep_openssl_at_exit();
   if (!check_grpc_can_start()) return;  // The first client reports that.
+  is_kept = true;
   const ScopedSignalMask blocked;
   // Unlike grpc_init(), a channel also keeps gRPC's event engine. Without a call it never connects.
   // Without `volatile` the compiler drops the pointer, and leak checkers report the channel.

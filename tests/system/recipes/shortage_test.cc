@@ -9,8 +9,10 @@
 #include <string>
 
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include "conclave/client/client.h"
+#include "conclave/client/grpc/process_settings.h"
 #include "conclave/embedded/server.h"
 #include "conclave/failover/candidate.h"
 #include "conclave/registry/directory.h"
@@ -33,8 +35,26 @@ void expect_shortage(const Result<T>& result, const std::string& advice) {
   EXPECT_TRUE(result.error().message.contains(advice)) << result.error();
 }
 
+// Trying to connect runs gRPC's timers, for which it wants another thread.
+void end_client_at_the_limit() {
+  ::alarm(60);
+  std::optional<Client> client = Client::connect({.endpoints = {"unix:///dev/null"}}).value();
+  const NoThreads none;
+  const bool has_failed = !client->get("k", {.timeout = std::chrono::seconds(2)});
+  client.reset();
+  ::_exit(has_failed ? 0 : 1);
+}
+
+TEST(ShortageDeathTest, TheLastClientEndsAlthoughGrpcLacksAThread) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  EXPECT_EXIT(end_client_at_the_limit(), testing::ExitedWithCode(0), "");
+}
+
 class ShortageTest : public ::testing::Test {
  protected:
+  // These shortages pass before the client ends, which then could not know that gRPC cannot stop.
+  void SetUp() override { client::keep_grpc_until_exit(); }
+
   Result<Client> connect() const { return Client::connect({.endpoints = server_.endpoints()}); }
   Result<EmbeddedServer> start_server(const std::string& name) const {
     return EmbeddedServer::start({.data_dir = folder_.path() + "/" + name});
@@ -77,30 +97,33 @@ TEST_F(ShortageTest, ARecipeWithoutItsThreadLeavesNothingBehind) {
   EXPECT_TRUE(wait_until([&] { return leads.load(); }));
 }
 
-TEST_F(ShortageTest, ALeaderWithoutAThreadForItsWorkResignsAndTriesAgain) {
+TEST_F(ShortageTest, ACandidateWithoutAThreadForItsWorkPromotesNothingAndTriesAgain) {
   Client client = connect().value();
-  std::optional<NoThreads> none;  // Only the candidate's thread uses it.
-  std::optional<Error> trouble;
+  std::atomic<int> promotions = 0;
+  std::atomic<bool> has_complained = false;
   std::atomic<bool> has_worked = false;
   CandidateOptions options;
   options.on_leader = [&](const Leadership&, const std::stop_token&) {
-    if (!trouble) none.emplace();
+    ++promotions;
     return Result<void>();
   };
+  std::optional<Candidate> first = Candidate::start(client, "db", "a", options).value();
+  ASSERT_TRUE(wait_until([&] { return promotions == 1; }));
   options.on_trouble = [&](const Error& error) {
-    if (!trouble) trouble = error;
-    none.reset();
+    if (error.message.contains("ulimit -u")) has_complained = true;
   };
   options.while_leading = [&](const Leadership&, const std::stop_token&) {
     has_worked = true;
     return Result<void>();
   };
+  const Candidate second = Candidate::start(client, "db", "b", options).value();
   {
-    const Candidate candidate = Candidate::start(client, "db", "a", options).value();
-    ASSERT_TRUE(wait_until([&] { return has_worked.load(); }));
+    const NoThreads none;
+    first.reset();
+    ASSERT_TRUE(wait_until([&] { return has_complained.load(); }));
+    EXPECT_EQ(promotions, 1);
   }
-  ASSERT_TRUE(trouble);
-  expect_shortage(Result<void>(*trouble), "ulimit -u");
+  EXPECT_TRUE(wait_until([&] { return has_worked.load(); }));
 }
 
 TEST_F(ShortageTest, AClientThatItsOwnHandlerDestroysEndsOnceThereIsAThread) {
