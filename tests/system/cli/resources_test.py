@@ -1,6 +1,7 @@
 """A lack of threads or file descriptors is an error: no abort, no hang, and no attempt for a task that has not run."""
 import os
 import pathlib
+import random
 import resource
 import subprocess
 
@@ -12,8 +13,11 @@ class Shortages(TasksRig):
     def setUp(self) -> None:
         super().setUp()
         self.folder.chmod(0o777)
-        # The limit of processes does not apply to root, and counts all processes of a user.
-        user = str(300_000 + os.getpid())
+        self.become_new_user()
+
+    def become_new_user(self) -> None:
+        """The limit of processes does not apply to root, and counts all processes of a user, also those that are not reaped yet."""
+        user = str(random.randrange(20_000, 60_000))
         self.as_user = ["setpriv", "--reuid", user, "--regid", user, "--clear-groups"] if os.getuid() == 0 else []
 
     def limited(self, limit: str, program: str, *words: object) -> Process:
@@ -41,6 +45,7 @@ class Shortages(TasksRig):
     def raise_until_it_works(self, option: str, first: int, advice: str, *words: object) -> None:
         for limit in range(first, 100):
             self.log.truncate(0)
+            self.become_new_user()
             status = self.limited(f"{option}={limit}", "conclave", "--endpoints", self.endpoints, *words).wait(60)
             if status == 0:
                 return self.assertGreater(limit, first)
@@ -58,7 +63,7 @@ class Shortages(TasksRig):
         self.start_store(self.program)
         self.run_conclave("tasks", "add", "q", "a")
         work = "tasks work q -j 4 --retries 0 --until-empty -- true".split()
-        for words in ("status",), ("lock", "deploy", "--", "true"), work:
+        for words in ("endpoint", "status"), ("lock", "deploy", "--", "true"), work:
             self.raise_until_it_works("--nproc", 1, "ulimit -u", *words)
         self.assertIn("0 waiting, 0 running, 0 failed", self.run_conclave("tasks", "list", "q"))
 
@@ -98,7 +103,7 @@ class Shortages(TasksRig):
         self.run_conclave("tasks", "add", "q", "second")
         self.assertEqual(worker.wait(60), 126, self.recent())
         self.assertRegex(self.recent(), "cannot run true: .*ulimit -u")
-        self.assertEqual([(task["state"], task["attempts"]) for task in self.queue()["tasks"]], [("waiting", 0)])
+        self.assertEqual([(task["state"], task["attempts"]) for task in self.queue()["tasks"]], [("retrying", 0)])
 
     def test_render_goes_on_without_threads_and_reloads_when_it_can_fork_again(self) -> None:
         self.start_store(self.program)

@@ -294,7 +294,9 @@ class RenderedFile final : public OutputFile {
       const Instant deadline = timeout_.count() > 0 ? BootClock::now() + timeout_ : Instant::max();
       const CommandEnd end = run_once(line, {{"CONCLAVE_FILE", file}}, stop_, deadline);
       if (stop_.stop_requested()) return Error{Errc::cancelled, flag + " was interrupted"};
-      if (!end.started) return Error{Errc::refused, flag + " cannot be run"};
+      if (!end.started) {
+        return Error{Errc::refused, errno_error(flag + " cannot be run", end.error_number).message};
+      }
       if (BootClock::now() >= deadline) {
         return Error{too_long, flag + " took longer than --exec-timeout, and was terminated"};
       }
