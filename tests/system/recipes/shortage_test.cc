@@ -7,6 +7,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <thread>
 
 #include <gtest/gtest.h>
 #include <unistd.h>
@@ -35,19 +36,28 @@ void expect_shortage(const Result<T>& result, const std::string& advice) {
   EXPECT_TRUE(result.error().message.contains(advice)) << result.error();
 }
 
-// Trying to connect runs gRPC's timers, for which it wants another thread.
-void end_client_at_the_limit() {
-  ::alarm(60);
-  std::optional<Client> client = Client::connect({.endpoints = {"unix:///dev/null"}}).value();
+// Steady traffic runs gRPC's timers, for which it wants another thread.
+bool use_and_end_client_at_the_limit() {
+  // alarm() would not do, because a client that ends blocks all signals.
+  std::thread([] {
+    std::this_thread::sleep_for(std::chrono::minutes(1));
+    ::_exit(2);
+  }).detach();
+  const test::FreshDirectory folder;
+  const EmbeddedServer server = EmbeddedServer::start({.data_dir = folder.path() + "/d"}).value();
+  std::optional<Client> client = Client::connect({.endpoints = server.endpoints()}).value();
   const NoThreads none;
-  const bool has_failed = !client->get("k", {.timeout = std::chrono::seconds(2)});
+  bool works = true;
+  for (const Instant end = BootClock::now() + std::chrono::seconds(1); BootClock::now() < end;) {
+    works = client->get("k") && works;
+  }
   client.reset();
-  ::_exit(has_failed ? 0 : 1);
+  return works;
 }
 
 TEST(ShortageDeathTest, TheLastClientEndsAlthoughGrpcLacksAThread) {
   GTEST_FLAG_SET(death_test_style, "threadsafe");
-  EXPECT_EXIT(end_client_at_the_limit(), testing::ExitedWithCode(0), "");
+  EXPECT_EXIT(::_exit(use_and_end_client_at_the_limit() ? 0 : 1), testing::ExitedWithCode(0), "");
 }
 
 class ShortageTest : public ::testing::Test {
