@@ -103,7 +103,8 @@ Result<void> hold_task(Client& client, Session& session, const Order& terms) {
   TaskWorker worker(session, terms["name"],
                     {.initial_limit = terms.number("limit"),
                      .retries = terms.number("attempts") - 1,
-                     .retry_pause = 100ms});
+                     .retry_pause = 100ms,
+                     .refuses_higher_limit = true});
   Result<Task> task = worker.take({.deadline = terms.deadline(), .until_empty = true});
   if (!task && task.error().code != Errc::not_found) return task.error();
   if (!task) {
@@ -186,8 +187,9 @@ Result<void> take_away(Client& client, const Order& order) {
   if (order["kind"] == "permit") return Semaphore::release_holder(client, name, order["id"]);
   if (order["kind"] == "task") return TaskQueue(client, name).remove(order["id"]);
   if (order["kind"] == "once") return Once::retire(client, name);
-  return Mutex::break_holder(client, name,
-                             Fence{order["fence"].empty() ? 0 : order.number("fence")});
+  const Fence holder{order["fence"].empty() ? 0 : order.number("fence")};
+  if (order["kind"] == "leadership") return Election::break_leader(client, name, holder);
+  return Mutex::break_holder(client, name, holder);
 }
 
 Result<void> act(const Order& order) try {

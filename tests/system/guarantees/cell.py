@@ -2,6 +2,7 @@
 import base64
 import contextlib
 import dataclasses
+import fcntl
 import http.client
 import itertools
 import json
@@ -125,6 +126,15 @@ class Cell(Rig):
 
     def leases(self) -> set[str]:
         return {key["lease"] for key in self.keys() if int(key.get("lease", 0))}
+
+    def delete_leased_keys(self) -> None:
+        self.call_store("kv/txn", {"success": [{"request_delete_range": {"key": key["key"]}} for key in self.keys() if int(key.get("lease", 0))]})
+
+    def is_resource_free(self) -> bool:
+        with open(self.folder / "resource") as resource, contextlib.suppress(BlockingIOError):
+            fcntl.flock(resource, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            return True
+        return False
 
     def values(self) -> bytes:
         return b" ".join(base64.b64decode(key.get("value", "")) for key in self.keys())

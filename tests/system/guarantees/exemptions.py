@@ -12,6 +12,7 @@ EXEMPTIONS = [
     ("late_writes", "lock|shared|leadership|once", "command", "COMMAND gets only a fencing token here, and has no write through its hold."),
     ("late_writes", "shard", "Python", "A shard in Python has no write of its own, only a condition for the connection's writes."),
     ("success", "shard", ".*", "The work on a shard has no end that could be reported."),
+    ("limits", "task", "Python", "A queue in Python takes only an initial limit, which asks for the stored one if there is any."),
     ("nesting", "permit|leadership", "C\\+\\+", "Its handle may have moved to another thread, so the library cannot know who has it."),
     ("nesting", "task|shard", ".*", "A worker waits for any work that comes, and not for the work that it has."),
     ("nesting", "once", ".*", "A start during a run is skipped, and a standby's wait has a deadline."),

@@ -54,6 +54,7 @@ class Connection:
                     with contextlib.suppress(threading.BrokenBarrierError):
                         self.link.meeting.wait()
                     self.link.meeting = None
+                self.link.passes_answers.wait()
                 if not self.link.is_cut and not self.delayed:
                     with contextlib.suppress(OSError):
                         self.client.sendall(data)
@@ -75,6 +76,8 @@ class Link:
         self.store_port = store_port
         self.meeting = meeting  # Links that share one deliver their first answers together.
         self.is_cut = False
+        self.passes_answers = threading.Event()  # While it is clear, the answers wait in the network.
+        self.passes_answers.set()
         # The next request with these bytes stays in the network, and its sender's connection breaks.
         self.marker = b""
         self.delaying: Connection | None = None
@@ -94,6 +97,7 @@ class Link:
                     self.threads[-1].start()
 
     def close(self) -> None:
+        self.passes_answers.set()
         hang_up(self.listener)
         self.threads[0].join()
         ends = [end for connection in self.connections for end in (connection.client, connection.store)]

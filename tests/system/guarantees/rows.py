@@ -1,6 +1,7 @@
 """One function for each guarantee of docs/guarantees.md. Its docstring is the guarantee's heading."""
 import re
 import threading
+import time
 import zlib
 
 from cell import Cell
@@ -17,6 +18,7 @@ def exclusion(cell: Cell) -> None:
     # On a shared lock, a writer waits for a reader, and then a reader for the writer.
     for writer in 1, 0:
         waiter = cell.waiter(writer)
+        time.sleep(0.5)  # A wrong admission needs some time to show.
         holder.leave()
         holder = waiter.await_hold()
     holder.finish()
@@ -115,10 +117,15 @@ def success(cell: Cell) -> None:
             cell.check(later.succeeds() != is_killed, f"the result is wrong for work that was {'killed' if is_killed else 'done'}")
     else:
         cell.begin()
-        holder = cell.holder()
-        [lease] = cell.leases()
-        cell.call_store("lease/revoke", {"ID": lease})
+        link = cell.link()
+        holder = cell.holder(endpoints=link.address)
+        # The news of the loss arrives only after the work has ended.
+        link.passes_answers.clear()
+        cell.delete_leased_keys()
         holder.order("finish")
+        cell.until("the end of the work", cell.is_resource_free)
+        time.sleep(0.3)  # The holder needs some time to draw a wrong conclusion.
+        link.passes_answers.set()
         cell.check(not holder.succeeds(), "work that has lost its hold has ended with success")
 
 
