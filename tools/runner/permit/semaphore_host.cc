@@ -287,11 +287,12 @@ EndStep SemaphoreHostMachine::on_recorded(const Result<void>& recorded) {
     return EndStep::exit;
   }
   const Error& error = recorded.error();
-  if (!options_.permit.durable) {
+  // If the permit was taken away before we could notice, COMMAND may have run without it.
+  const bool is_revoked = error.code == Errc::not_held;
+  if (!options_.permit.durable && !is_revoked) {
     host_.warn(what() + " is released only when its lease expires: " + error.message);
     return EndStep::exit;
   }
-  const bool is_revoked = error.code == Errc::not_held;
   // Only a release ends a durable permit, so the user is told.
   host_.warn(is_revoked ? "lost " + what() + " before the result was recorded: " + error.message
                         : what() + " may still be held (" + error.message + "): start " +

@@ -514,12 +514,23 @@ class ElectionPolicy final : CandidacyPort {
     using Kind = CandidacyEnd::Kind;
     if (finished.lacks_flag) return Error{Errc::invalid_argument, finished.error.value().message};
     const bool has_led = finished.last_term && (hooks_ || term_outcome_);
-    if (has_led && finished.error && !is_cut_off_) {
-      remark(what_ + " is released only when its lease expires: " + finished.error->message);
+    const std::optional<Error> failed_release =
+        has_led && !is_cut_off_ ? finished.error : std::nullopt;
+    // If the leadership was taken away before we could notice, COMMAND may have run without it.
+    const bool was_taken =
+        failed_release && failed_release->code == Errc::not_held && !options_.command.empty();
+    if (failed_release && !was_taken) {
+      remark(what_ + " is released only when its lease expires: " + failed_release->message);
     }
-    if (term_outcome_) return *term_outcome_;
+    const auto unless_taken = [&](const Result<Outcome>& ended) -> Result<Outcome> {
+      if (was_taken && ended && ended->status == 0 && ended->signal == 0) return *failed_release;
+      return ended;
+    };
+    if (term_outcome_) return unless_taken(*term_outcome_);
     const CandidacyEnd end = candidacy_.finish(has_led ? finished.last_term : std::nullopt);
-    if (end.kind == Kind::of_command) return supervisor_.outcome_of(candidacy_.command_end());
+    if (end.kind == Kind::of_command) {
+      return unless_taken(supervisor_.outcome_of(candidacy_.command_end()));
+    }
     if (end.kind == Kind::gave_up && options_.quiet) {
       remark(formatted("gave up {}: {}", what_, stop_reason_text(finished.last_term.value())));
     }
