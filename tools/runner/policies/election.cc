@@ -35,6 +35,7 @@
 #include "conclave/runner/policies/election_checks.h"
 #include "conclave/runner/policies/election_setup.h"
 #include "conclave/runner/policies/lock.h"
+#include "conclave/runner/supervisor/outer_holds.h"
 #include "conclave/runner/supervisor/queue_text.h"
 #include "conclave/session/turn/claim_wait.h"
 #include "conclave/session/turn/queue_place.h"
@@ -133,20 +134,29 @@ class ElectionWait {
     return step.pause.has_value();
   }
 
-  // Call it often. It may block for a read from the store.
-  void show_place() {
-    if (!queue_options_.on_wait || key_.empty()) return;
-    if (BootClock::now() < show_place_at_) return;
+  // Call it often. It may block for a read from the store. Returns false if the wait should end.
+  bool check_place() {
+    const bool may_be_nested = !supervisor_.options().timeout && has_outer_holds();
+    if (!(queue_options_.on_wait || may_be_nested) || key_.empty()) return true;
+    if (BootClock::now() < show_place_at_) return true;
     const auto read =
         session::read_place(supervisor_.client(), name_, key_, place_.status.position);
     place_ = read ? *read : session::QueuePlace{};
-    if (place_.status.position > 1) queue_options_.on_wait(place_.status);
+    const std::optional<Contender>& leader = place_.status.holder;
+    if (may_be_nested && leader && is_outer_hold(leader->key)) {
+      is_nested_ = true;
+      key_.clear();
+      return false;
+    }
+    if (queue_options_.on_wait && place_.status.position > 1) queue_options_.on_wait(place_.status);
     show_place_at_ = BootClock::now() + std::max<Duration>(queue_options_.status_interval,
                                                            session::status_lifetime(place_.keys));
+    return true;
   }
 
   // Why the wait has failed, given the error with which the candidate's machine has ended.
   Error cause_of(const Error& error) const {
+    if (is_nested_) return outer_hold_error("the leadership " + name_text(name_));
     return fault_ && machine::is_transient(error.code) ? *fault_ : error;
   }
 
@@ -163,6 +173,7 @@ class ElectionWait {
   std::optional<Error> fault_;  // what keeps the candidate out of the queue
   std::string key_;             // empty: the candidate is not waiting in the queue
   session::QueuePlace place_;
+  bool is_nested_ = false;  // this process runs under the leader's COMMAND
   Instant show_place_at_{};
   bool was_elected_ = false;
 };
@@ -235,7 +246,7 @@ class ElectionPolicy final : CandidacyPort {
       if (finished_) return outcome(*finished_);
       attend_hooks();
       if (checks_) checks_->expect(candidacy_.health().expectation());
-      if (wait_ && !candidacy_.is_signalled()) wait_->show_place();
+      if (wait_ && !candidacy_.is_signalled() && !wait_->check_place()) quit();
       supervisor_.sleep(
           turn_ || wait_ ? extend_interval_for(options_.ttl) : Duration(kIdleInterval),
           {calls_->fd(), hooks_ ? hooks_->fd() : -1});
@@ -341,6 +352,8 @@ class ElectionPolicy final : CandidacyPort {
   // terminal and gets the signals. Blocks until the term is over.
   Result<Outcome> hold_term(const Order& order) {
     report(election::Report::promoted);
+    Variables environment = variables(order);
+    pass_on_holds(options_, {order.key}, environment);
     const HeldTurn held{
         .what = what_,
         // Once the machine has given the term up, a late renewal must not save COMMAND.
@@ -351,7 +364,7 @@ class ElectionPolicy final : CandidacyPort {
             },
         .lost = lost_.get_token(),
         .asked_back = asked_back_.get_token(),
-        .environment = variables(order)};
+        .environment = std::move(environment)};
     if (options_.command.empty()) {
       const int status = print_(supervisor_.client(), leader_);
       const Result<void> kept = status == 0 ? supervisor_.hold_until_signal(held) : Result<void>();
