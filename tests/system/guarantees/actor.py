@@ -2,15 +2,14 @@
 import contextlib
 import fcntl
 import os
-import pathlib
 import select
 import subprocess
 import sys
+import time
 import traceback
 
 import conclave
 
-WORK = pathlib.Path(__file__).with_name("work.sh")
 CRASHED = 134
 
 
@@ -24,10 +23,23 @@ def report(event):
     print(event, flush=True)
 
 
-def obey(write, between_orders=lambda: None):
-    """Returns whether the work is done."""
+@contextlib.contextmanager
+def using_resource():
+    with open("resource", "a") as resource:
+        try:
+            fcntl.flock(resource, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            report("beside")
+        yield resource
+
+
+def work(terms, held, resource, write):
+    """Works as the manual asks of a holder: until it is told to end, or until `held` is false. Returns whether the work is done."""
+    report(f"holds {getattr(held, 'fence', 0)}")
     while True:
-        between_orders()
+        if not held.held and not resource.closed:
+            time.sleep(int(terms["linger"]))
+            resource.close()
         if not select.select([0], [], [], 0.02)[0]:
             continue
         order = read_order()
@@ -39,41 +51,35 @@ def obey(write, between_orders=lambda: None):
             report("wrote no")
 
 
-def work_in_subprocess(terms, held):
-    """It never looks at the hold, so only the package can stop the subprocess in time."""
-    try:
-        work = subprocess.Popen([WORK], env={**os.environ, "CONCLAVE_FENCE": str(getattr(held, "fence", 0))})
-    except OSError as error:
-        raise conclave.Stopped(str(error)) from error
-    is_done = obey(lambda value: held.put(f"data/{terms['name']}", value))
-    work.kill()
-    work.wait()
-    return is_done
+def work_with_subprocess(terms, held):
+    """The subprocess shares the resource, and never looks at the hold. So only the package can stop it in time."""
+    with contextlib.ExitStack() as stack:
+        try:
+            resource = stack.enter_context(using_resource())
+            helper = stack.enter_context(subprocess.Popen(["/bin/sh", "-c", "trap '' TERM; exec sleep 600"], pass_fds=[resource.fileno()]))
+        except OSError as error:
+            raise conclave.Stopped(str(error)) from error
+        stack.callback(helper.kill)
+        return work(terms, held, resource, lambda value: held.put(f"data/{terms['name']}", value))
 
 
 def hold_task(connection, terms):
     queue = connection.tasks(terms["name"], initial_limit=int(terms["limit"]), retries=int(terms["attempts"]) - 1, retry_pause=0.1)
     with contextlib.suppress(conclave.NoTask), queue.take(timeout=int(terms["timeout"]) or None, until_empty=True) as task:
-        if not work_in_subprocess(terms, task):
+        if not work_with_subprocess(terms, task):
             raise conclave.Stopped
         return
     queue.wait()
 
 
 def hold_shard(connection, terms):
-    """A shard has no `with` block, so its owner checks `held` itself."""
+    """A shard has no `with` block, so nothing would stop a subprocess."""
     for shards in connection.shards(terms["name"], terms["id"], count=int(terms["limit"]), join_delay=0.1):
         if not shards:
             continue
         shard = shards[0]
-        with open("resource", "a") as resource:
-            try:
-                fcntl.flock(resource, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except BlockingIOError:
-                report("beside")
-            report(f"holds {shard.fence}")
-            obey(lambda value: bool(connection.commit({f"data/{terms['name']}": value}, if_revision=shard.guard)),
-                 lambda: shard.held or resource.close())
+        with using_resource() as resource:
+            work(terms, shard, resource, lambda value: connection.commit({f"data/{terms['name']}": value}, if_revision=shard.guard))
         return
 
 
@@ -104,7 +110,7 @@ def act(connection, order):
             hold_shard(connection, order)
         case "hold", _:
             with contender(connection, order, writer=order["writer"] == "1") as held:
-                work_in_subprocess(order, held)
+                work_with_subprocess(order, held)
 
 
 if __name__ == "__main__":

@@ -7,7 +7,6 @@ import http.client
 import itertools
 import json
 import pathlib
-import threading
 import uuid
 from typing import Any
 
@@ -68,8 +67,8 @@ class Cell(Rig):
     def use_store_with_logins(self) -> None:
         self.store, self.user = self.site.with_logins, LOGIN
 
-    def link(self, store: Store | None = None, meeting: threading.Barrier | None = None) -> Link:
-        return self.enterContext(contextlib.closing(Link((store or self.store).port, meeting)))
+    def link(self, store: Store | None = None) -> Link:
+        return self.enterContext(contextlib.closing(Link((store or self.store).port)))
 
     def begin(self, tasks: int = 1, also_in: Store | None = None) -> None:
         """Takes a name that nobody has used."""

@@ -42,7 +42,7 @@ class Terms:
     attempts: int = 10  # at a task or a job
     standby: int = 1  # whether `once` waits for another machine's run
     writer: int = 0  # whether the contender of a shared lock is a writer
-    linger: int = 0  # the seconds for which a C++ program works on after a loss
+    linger: int = 0  # the seconds for which a program in C++ or Python works on after a loss
     fence: str = ""  # of the holder to take away
     successor: str = ""  # the id of the waiter behind that holder
     rlimits: str = ""  # flags of prlimit, separated by commas

@@ -2,7 +2,7 @@
 import contextlib
 import socket
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 PREFACE_SIZE = 24
 DATA, HEADERS, END_STREAM = 0, 1, 1
@@ -50,14 +50,14 @@ class Connection:
         with contextlib.suppress(OSError):
             while data := self.store.recv(65536):
                 self.answers += data
-                if self.link.meeting and any(kind == DATA for kind, *_ in frames(self.answers)):
-                    with contextlib.suppress(threading.BrokenBarrierError):
-                        self.link.meeting.wait()
-                    self.link.meeting = None
+                if b"/LeaseGrant" in self.requests:
+                    self.link.before_lease()
                 self.link.passes_answers.wait()
                 if not self.link.is_cut and not self.delayed:
                     with contextlib.suppress(OSError):
                         self.client.sendall(data)
+                if b"/Watch" in self.requests and any(kind == DATA for kind, *_ in frames(self.answers)):
+                    self.link.has_named_cluster.set()
         hang_up(self.client)
 
     def deliver(self) -> None:
@@ -72,9 +72,10 @@ class Connection:
 
 
 class Link:
-    def __init__(self, store_port: int, meeting: threading.Barrier | None = None) -> None:
+    def __init__(self, store_port: int) -> None:
         self.store_port = store_port
-        self.meeting = meeting  # Links that share one deliver their first answers together.
+        self.has_named_cluster = threading.Event()  # A client learns an endpoint's cluster from the answer to a watch.
+        self.before_lease: Callable[[], object] = lambda: None  # It may delay the answers on a connection that asks for a lease.
         self.is_cut = False
         self.passes_answers = threading.Event()  # While it is clear, the answers wait in the network.
         self.passes_answers.set()

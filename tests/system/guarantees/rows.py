@@ -1,10 +1,10 @@
 """One function for each guarantee of docs/guarantees.md. Its docstring is the guarantee's heading."""
+import functools
 import re
-import threading
 import time
 import zlib
 
-from cell import Cell
+from cell import Cell, Store
 from contenders import SHORT_TTL, Contender
 from link import Connection, Link
 
@@ -92,13 +92,21 @@ def late_writes(cell: Cell) -> None:
 
 def one_cluster(cell: Cell) -> None:
     """One lock has one cluster"""
-    def contend(second_store) -> Contender:
-        # An endpoint that is silent for 100 ms does not count, so the load of the machine must not delay one of the answers.
-        meeting = threading.Barrier(2, timeout=5)
-        return cell.contender(endpoints=",".join(cell.link(store, meeting).address for store in (cell.store, second_store)), timeout=15)
+    def contend(second_store: Store) -> Contender:
+        links = [cell.link(), cell.link(second_store)]
+        # An endpoint that is silent for 100 ms does not count. So that a loaded machine cannot cause that, the lease comes last.
+        for link in links:
+            link.before_lease = functools.cache(lambda: all(each.has_named_cluster.wait(3) for each in links))
+        return cell.contender(endpoints=",".join(link.address for link in links), timeout=10)
 
     cell.begin(also_in=cell.site.other_cluster)
-    cell.check(contend(cell.site.other_cluster).is_refused(), "a contender was not refused, although two clusters answer it")
+    split = contend(cell.site.other_cluster)
+    # A member of a group of shards keeps trying, and only logs the reason.
+    cell.until("a complaint", lambda: split.reported("holds") or split.has_ended() or "different clusters" in split.errors.read_text())
+    time.sleep(1)  # A wrong admission needs some time to show.
+    cell.check(not split.reported("holds"), "a contender has got its hold, although two clusters answer it")
+    cell.check(cell.kind == "shard" or not split.succeeds(), "a contender has reported success without its work")
+    split.process.kill()
     contend(cell.store).await_hold().finish()
 
 

@@ -1,11 +1,10 @@
 #!/bin/sh
-# work.sh [ORDERS]: the work of a holder. It has a lock on the file `resource` for exactly as long as it lives.
+# work.sh ORDERS: the COMMAND of a holder. It has a lock on the file `resource` for exactly as long as it lives.
 # Like a program with a slow shutdown, it ignores SIGTERM.
 trap '' TERM
 exec 3>> resource
 flock -n 3 || echo beside
 echo "holds ${CONCLAVE_FENCE:-0}"
-[ $# = 1 ] || exec sleep 600
 while read -r verb field; do
   case $verb in
     finish) exit 0 ;;
