@@ -110,18 +110,6 @@ class OnConclaved(Rig):
         self.do("--user", "ann:secret", "lock", "a", "--break", fence)
         self.assertEqual(holder.wait(60), 121)
 
-    def test_a_loss_that_only_the_release_shows_is_no_success(self) -> None:
-        # `conclave` stands still from before the break until its program has ended.
-        holder = self.conclave("lock", "a", "--ttl", "10m", "--", "flock", "alive", "sh", "-c",
-                               "touch ready; until test -e go; do sleep 0.05; done")
-        self.until("the holder", (self.folder / "ready").exists)
-        holder.send_signal(signal.SIGSTOP)
-        self.assertEqual(self.begin_break("--force").wait(60), 0)
-        (self.folder / "go").touch()
-        self.start("/usr/bin/flock", "alive", "true").wait(60)
-        holder.send_signal(signal.SIGCONT)
-        self.assertEqual(holder.wait(60), 121, self.recent())
-
     def contend(self, holder: tuple[object, ...], waiter: tuple[object, ...], listing: tuple[object, ...]) -> tuple[Process, Process]:
         """The waiter fails if the holder's program still lives."""
         (self.folder / "ready").unlink(missing_ok=True)

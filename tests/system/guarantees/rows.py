@@ -188,7 +188,7 @@ def resources(cell: Cell) -> None:
     shortages = [f"--nofile={count}" for count in range(5, 21)]
     if cell.site.is_thorough:
         # The limit of processes does not apply to root. With stacks of a gibibyte, the address space limits the threads instead.
-        shortages += [f"--stack={GIB},--as={count * GIB + GIB * 7 // 8}" for count in range(10)]
+        shortages += [f"--stack={GIB},--as={count * GIB + GIB * 7 // 8}" for count in range(13)]
     else:
         shortages = shortages[zlib.crc32(cell.kind.encode()) % 4::4]
     for rlimits in shortages:
