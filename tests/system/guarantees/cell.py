@@ -2,11 +2,11 @@
 import base64
 import contextlib
 import dataclasses
+import fcntl
 import http.client
 import itertools
 import json
 import pathlib
-import threading
 import uuid
 from typing import Any
 
@@ -67,8 +67,8 @@ class Cell(Rig):
     def use_store_with_logins(self) -> None:
         self.store, self.user = self.site.with_logins, LOGIN
 
-    def link(self, store: Store | None = None, meeting: threading.Barrier | None = None) -> Link:
-        return self.enterContext(contextlib.closing(Link((store or self.store).port, meeting)))
+    def link(self, store: Store | None = None) -> Link:
+        return self.enterContext(contextlib.closing(Link((store or self.store).port)))
 
     def begin(self, tasks: int = 1, also_in: Store | None = None) -> None:
         """Takes a name that nobody has used."""
@@ -125,6 +125,15 @@ class Cell(Rig):
 
     def leases(self) -> set[str]:
         return {key["lease"] for key in self.keys() if int(key.get("lease", 0))}
+
+    def delete_leased_keys(self) -> None:
+        self.call_store("kv/txn", {"success": [{"request_delete_range": {"key": key["key"]}} for key in self.keys() if int(key.get("lease", 0))]})
+
+    def is_resource_free(self) -> bool:
+        with open(self.folder / "resource") as resource, contextlib.suppress(BlockingIOError):
+            fcntl.flock(resource, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            return True
+        return False
 
     def values(self) -> bytes:
         return b" ".join(base64.b64decode(key.get("value", "")) for key in self.keys())
