@@ -144,7 +144,10 @@ void add_holders(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms
     host.holds_permit = true;
     host.zone = holder.zone;
     host.version = holder.version;
-    host.note = holder.is_skipped() ? "it is skipped, and is ending its script" : holder.failure;
+    host.note = holder.stopping ? "it is skipped, and is ending its script"
+                : holder.is_skipped()
+                    ? "it has not answered its skip; skip it again to free its permit"
+                    : holder.failure;
     const bool escapes_deadline =
         holder.deadline_ms == 0 && snapshot.plan.value().terms.deadline.count() != 0;
     if (escapes_deadline && host.note.empty()) host.note = "it was admitted without a deadline";

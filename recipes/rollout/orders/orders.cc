@@ -137,6 +137,8 @@ Result<void> retire_host(const Keys& keys, const Snapshot& snapshot, RolloutOrde
 Result<void> retry_host(const Snapshot& snapshot, Change& change) {
   using State = RolloutHost::State;
   if (const Holder* own = snapshot.own()) {
+    if (own->is_skipped())
+      return refused_order(snapshot.id + " is skipped; retry it when its script has ended");
     if (!own->is_counted()) return refused_order(snapshot.id + " is at work");
     Holder holder = *own;
     holder.overdue = false;

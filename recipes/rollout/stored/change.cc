@@ -308,9 +308,10 @@ void Change::settle_overdue(const Holder& holder) {
     if (!holder.overdue) count_failure(as_permit(holder), kLateRecheckReason);
     return;
   }
-  if (!holder.is_counted()) count_failure(holder, kOverdueReason);
+  if (!holder.is_counted() && !holder.is_skipped()) count_failure(holder, kOverdueReason);
   if (snapshot_.plan.value().terms.release_overdue && holder.is_counted()) {
     announce({"release", holder.id, holder.version, kOverdueReason});
+    if (holder.is_skipped()) return free_skipped_permit(holder);
     return free_permit(holder, HostState::failed,
                        holder.failure.empty() ? kOverdueReason : holder.failure);
   }

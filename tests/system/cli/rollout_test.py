@@ -208,6 +208,20 @@ class OnConclaved(Fleet):
         self.ends(self.host("b"))
         self.assertEqual(self.hosts(), {"a": "skipped", "b": "done"})
 
+    def test_a_skipped_host_neither_fails_nor_is_retried_while_its_script_ends(self) -> None:
+        self.order("start", "--version", "v1", "--limit", 1, "--deadline", "10s")
+        first = self.host("a", f"trap 'touch told' TERM; {BLOCK}")
+        self.until("the script", (self.folder / "ran").exists)
+        self.order("skip", "a")
+        self.until("the signal", (self.folder / "told").exists)
+        second = self.host("b")
+        self.until("the deadline", lambda: self.hosts()["a"] == "overdue")
+        self.assertEqual(self.conclave("rollout", "retry", "up", "a").wait(), 1)
+        (self.folder / "go").touch()
+        self.ends(first, 121)
+        self.ends(second)
+        self.assertEqual(self.hosts(), {"a": "skipped", "b": "done"})
+
     def test_a_skip_frees_the_permit_of_a_silent_host(self) -> None:
         self.order("start", "--version", "v1", "--limit", 1)
         first = self.host("a", BLOCK)

@@ -323,8 +323,7 @@ constexpr std::string_view kRolloutResumeDetails =
 constexpr std::string_view kRolloutSkipDetails =
     "If the host holds a permit, its COMMAND gets SIGTERM, and SIGKILL after 30 minutes or after "
     "its --kill-after. The permit is free when COMMAND has ended, or after 5 s if the host does "
-    "not "
-    "answer. If the host is already done, the next wave no longer waits for its recheck.";
+    "not answer. If the host is already done, the next wave no longer waits for its recheck.";
 
 template <OrderKind kKind>
 constexpr Verb order_row(std::string_view name, std::string_view operands, std::string_view summary,
