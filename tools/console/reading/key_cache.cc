@@ -54,7 +54,8 @@ std::optional<Owner> owner_of(const KeyValue& kv) {
   const std::size_t digits = std::min(key.find_first_not_of('0', slash + 1), key.size());
   const bool may_contend = session::has_our_tag(key.substr(0, slash + 1), key) ||
                            key.substr(digits) == hex(static_cast<std::uint64_t>(kv.lease));
-  if (!may_contend && !session::is_broken(kv.value)) return std::nullopt;
+  if (!may_contend && !session::is_broken(kv.value) && !session::is_broken_leader(kv))
+    return std::nullopt;
   return Owner{Section::locks, kv.key.substr(0, slash)};
 }
 
