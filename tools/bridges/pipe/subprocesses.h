@@ -12,8 +12,8 @@ namespace conclave::pipe_bridge {
 
 // Marks `program` with a number that its future subprocesses inherit, and returns the number. Each
 // call uses a higher number. The mark is stored in RLIMIT_LOCKS, which Linux does not enforce,
-// because a resource limit survives the program's death, setsid() and a cleared environment. If that
-// limit has a finite maximum, RLIMIT_RTTIME serves instead. Returns 0 if the kernel refuses.
+// because a resource limit survives the program's death, setsid() and a cleared environment. If
+// that limit has a finite maximum, RLIMIT_RTTIME serves instead. Returns 0 if the kernel refuses.
 std::uint64_t mark_subprocesses(pid_t program);
 
 // If the parent `program` has died, sends SIGTERM to every process that it started since the mark
