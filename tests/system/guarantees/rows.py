@@ -1,9 +1,10 @@
 """One function for each guarantee of docs/guarantees.md. Its docstring is the guarantee's heading."""
+import functools
 import re
-import threading
+import time
 import zlib
 
-from cell import Cell
+from cell import Cell, Store
 from contenders import SHORT_TTL, Contender
 from link import Connection, Link
 
@@ -17,6 +18,7 @@ def exclusion(cell: Cell) -> None:
     # On a shared lock, a writer waits for a reader, and then a reader for the writer.
     for writer in 1, 0:
         waiter = cell.waiter(writer)
+        time.sleep(0.5)  # A wrong admission needs some time to show.
         holder.leave()
         holder = waiter.await_hold()
     holder.finish()
@@ -90,13 +92,21 @@ def late_writes(cell: Cell) -> None:
 
 def one_cluster(cell: Cell) -> None:
     """One lock has one cluster"""
-    def contend(second_store) -> Contender:
-        # An endpoint that is silent for 100 ms does not count, so the load of the machine must not delay one of the answers.
-        meeting = threading.Barrier(2, timeout=5)
-        return cell.contender(endpoints=",".join(cell.link(store, meeting).address for store in (cell.store, second_store)), timeout=15)
+    def contend(second_store: Store) -> Contender:
+        links = [cell.link(), cell.link(second_store)]
+        # An endpoint that is silent for 100 ms does not count. So that a loaded machine cannot cause that, the lease comes last.
+        for link in links:
+            link.before_lease = functools.cache(lambda: all(each.has_named_cluster.wait(3) for each in links))
+        return cell.contender(endpoints=",".join(link.address for link in links), timeout=10)
 
     cell.begin(also_in=cell.site.other_cluster)
-    cell.check(contend(cell.site.other_cluster).is_refused(), "a contender was not refused, although two clusters answer it")
+    split = contend(cell.site.other_cluster)
+    # A member of a group of shards keeps trying, and only logs the reason.
+    cell.until("a complaint", lambda: split.reported("holds") or split.has_ended() or "different clusters" in split.errors.read_text())
+    time.sleep(1)  # A wrong admission needs some time to show.
+    cell.check(not split.reported("holds"), "a contender has got its hold, although two clusters answer it")
+    cell.check(cell.kind == "shard" or not split.succeeds(), "a contender has reported success without its work")
+    split.process.kill()
     contend(cell.store).await_hold().finish()
 
 
@@ -115,10 +125,15 @@ def success(cell: Cell) -> None:
             cell.check(later.succeeds() != is_killed, f"the result is wrong for work that was {'killed' if is_killed else 'done'}")
     else:
         cell.begin()
-        holder = cell.holder()
-        [lease] = cell.leases()
-        cell.call_store("lease/revoke", {"ID": lease})
+        link = cell.link()
+        holder = cell.holder(endpoints=link.address)
+        # The news of the loss arrives only after the work has ended.
+        link.passes_answers.clear()
+        cell.delete_leased_keys()
         holder.order("finish")
+        cell.until("the end of the work", cell.is_resource_free)
+        time.sleep(0.3)  # The holder needs some time to draw a wrong conclusion.
+        link.passes_answers.set()
         cell.check(not holder.succeeds(), "work that has lost its hold has ended with success")
 
 
@@ -173,7 +188,7 @@ def resources(cell: Cell) -> None:
     shortages = [f"--nofile={count}" for count in range(5, 21)]
     if cell.site.is_thorough:
         # The limit of processes does not apply to root. With stacks of a gibibyte, the address space limits the threads instead.
-        shortages += [f"--stack={GIB},--as={count * GIB + GIB * 7 // 8}" for count in range(10)]
+        shortages += [f"--stack={GIB},--as={count * GIB + GIB * 7 // 8}" for count in range(13)]
     else:
         shortages = shortages[zlib.crc32(cell.kind.encode()) % 4::4]
     for rlimits in shortages:
