@@ -187,11 +187,10 @@ class Hold(Transactions):
         try:
             return answer_of(ticket, op)
         except Lost as error:
-            # The write can learn of the loss before the child's watch does.
+            # The write can learn of the loss before the child's watch does. It releases nothing,
+            # because a broken hold must go on keeping waiters out.
             if self.held:
                 self._ticket.lose(f"lost {self._ticket.subject}: {error}")
-                if not isinstance(self, HeldLock):  # A broken lock must go on keeping waiters out.
-                    self._ticket.child.release(self._ticket)
             raise
 
     def _guard_subprocesses(self) -> None:
