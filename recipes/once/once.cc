@@ -157,6 +157,34 @@ Result<Newest> read_newest_state(Store& store, const Keys& keys) {
   return again && again->stored.mod_revision == read->stored.mod_revision ? read : again;
 }
 
+Result<once::LeaseReading> read_lease(Store& store, LeaseId lease, const std::stop_token& stop) {
+  const Instant sent_at = store.executor().now();
+  const Instant deadline = sent_at + kLastAsk;
+  const auto ask = [&store, lease, deadline](Store::Done<LeaseInfo> done) {
+    store.lease_info(lease, /*with_keys=*/false, deadline, std::move(done));
+  };
+  const auto info = session::await<Result<LeaseInfo>>(store.executor(), ask,
+                                                      {.deadline = deadline, .stop = stop});
+  if (!info) return info.error();
+  return once::LeaseReading{sent_at, store.executor().now(), info->remaining, info->granted};
+}
+
+// Renews our own lease, because that answer has the term, and comes only from a Raft leader that
+// has taken over the leases.
+Result<std::uint64_t> read_raft_term(session::SessionCore& own, const std::stop_token& stop) {
+  Store& store = own.store();
+  const Instant deadline = store.executor().now() + kLastAsk;
+  const auto ask = [&store, lease = own.lease(), deadline](Store::Done<Renewal> done) {
+    store.renew(lease, deadline, std::move(done));
+  };
+  const auto renewal =
+      session::await<Result<Renewal>>(store.executor(), ask, {.deadline = deadline, .stop = stop});
+  if (renewal) return renewal->header.raft_term;
+  const Error& error = renewal.error();
+  if (error.code != Errc::not_found) return error;
+  return Error{Errc::session_lost, error.message, ErrorReason::lease_gone};
+}
+
 }  // namespace
 
 // What one call of begin() remembers between its attempts.
@@ -166,6 +194,7 @@ struct Once::Call {
   std::optional<std::int64_t> first_run{};
   LeaseId read_lease = 0;  // the lease of that run's lock, which changes if the lock is broken
   std::optional<once::LeaseReading> first_reading{};
+  std::uint64_t raft_term = 0;  // just before that reading
 };
 
 ActiveRun::ActiveRun(Store& store, Lock lock, JobRun run, KeyValue stored)
@@ -293,24 +322,24 @@ Result<TickAnswer> Once::ask(Call& call, const AcquireOptions& wait, bool is_ove
 Result<bool> Once::is_holder_alive(Call& call, const Newest& newest, const std::stop_token& stop) {
   const LeaseId lease = newest.holder_lease;
   if (newest.stored.create_revision != call.first_run || lease == session_->lease()) return true;
-  Store& store = session_->store();
-  const Instant sent_at = store.executor().now();
-  const Instant deadline = sent_at + kLastAsk;
-  const Result<LeaseInfo> info = session::await<Result<LeaseInfo>>(
-      store.executor(),
-      [&store, lease, deadline](Store::Done<LeaseInfo> done) {
-        store.lease_info(lease, /*with_keys=*/false, deadline, std::move(done));
-      },
-      {.deadline = deadline, .stop = stop});
-  if (!info) return info.error();
-  const once::LeaseReading reading{.sent_at = sent_at,
-                                   .answered_at = store.executor().now(),
-                                   .remaining = info->remaining,
-                                   .granted = info->granted};
   if (std::exchange(call.read_lease, lease) != lease) call.first_reading.reset();
-  if (call.first_reading) return once::was_renewed(*call.first_reading, reading);
-  call.first_reading = reading;
-  return false;
+  if (!call.first_reading) {
+    const Result<std::uint64_t> term = read_raft_term(*session_, stop);
+    if (!term) return term.error();
+    call.raft_term = *term;
+  }
+  const Result<once::LeaseReading> reading = read_lease(session_->store(), lease, stop);
+  if (!reading) return reading.error();
+  if (!call.first_reading) {
+    call.first_reading = *reading;
+    return false;
+  }
+  if (!once::was_renewed(*call.first_reading, *reading)) return false;
+  // A new Raft leader of etcd starts all leases anew, which looks like a renewal.
+  const Result<std::uint64_t> term = read_raft_term(*session_, stop);
+  if (!term) return term.error();
+  if (*term != call.raft_term) call.first_reading.reset();
+  return *term == call.raft_term;
 }
 
 Result<TickAnswer> Once::begin_under(const Call& call, Lock lock, const std::stop_token& stop) {

@@ -174,6 +174,24 @@ TEST_F(OnceTest, WhatCannotBeMeantIsRefusedAndNamed) {
   EXPECT_EQ(history(), name_ + " has not run yet\n");
 }
 
+// A new Raft leader of etcd gives every lease its whole TTL again.
+TEST_F(OnceTest, AChangeOfTheStoresLeaderIsNoSignOfLifeOfAKilledRun) {
+  test::EtcdCluster store(test::server_binary(), 3);
+  const Words urls = store.endpoints();
+  const Words all{"--endpoints", urls[0] + "," + urls[1] + "," + urls[2]};
+  ASSERT_TRUE(wait_until([&] { return run({"endpoint", "health", all[0], all[1]}).status == 0; }));
+  Process& runner = ask(name_, "exec sleep 1000", {all[0], all[1], "--ttl", "10"});
+  ASSERT_TRUE(wait_until([&] { return runs(name_) == 1; })) << runner.output();
+  runner.kill(SIGKILL);
+  Process& next = ask(name_, "true", all);
+  ASSERT_TRUE(wait_until([&] { return show({"lease", "list"}, all).contains("found 2 leases"); }));
+  const std::string members = show({"member", "list"}, all);
+  for (const std::size_t line : {std::size_t{0}, members.find('\n') + 1}) {
+    show({"move-leader", members.substr(line, members.find(',', line) - line)}, all);
+  }
+  EXPECT_EQ(status_of(next), 1) << next.output();
+}
+
 // Each member of the store is killed in turn, so its leader changes at least once.
 TEST_F(OnceTest, AChangeOfTheStoresLeaderCostsAndRepeatsNoRun) {
   test::EtcdCluster store(test::server_binary(), 3);
