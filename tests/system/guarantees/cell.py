@@ -10,7 +10,7 @@ import pathlib
 import uuid
 from typing import Any
 
-from contenders import INTERFACES, LOGIN, Contender, Terms
+from contenders import INTERFACES, LOGIN, LOGIN_TIMEOUT, Contender, Terms
 from link import Link
 from rig import BIN, Rig
 
@@ -75,7 +75,7 @@ class Cell(Rig):
         self.name = uuid.uuid4().hex[:12]
         for store in filter(None, (self.store, also_in)) if self.kind == "task" else ():
             adding = self.start(BIN / "conclave", "--endpoints", store.address, *(["--user", self.user] if self.user else []),
-                                "tasks", "add", self.name, *range(tasks))
+                                "--command-timeout", LOGIN_TIMEOUT, "tasks", "add", self.name, *range(tasks))
             self.check(adding.wait() == 0, "the tasks were not added")
 
     def terms(self, **changes: object) -> Terms:

@@ -26,6 +26,7 @@ if typing.TYPE_CHECKING:
 HERE = pathlib.Path(__file__).resolve().parent
 SOURCE = HERE.parents[2]
 LOGIN = "root:secret"
+LOGIN_TIMEOUT = "40s"  # Checking a password takes processor time, and many cells log in at once.
 SHORT_TTL = 6  # for a hold that has to expire
 
 
@@ -61,6 +62,8 @@ class Contender:
         line = [*(["prlimit", *terms.rlimits.split(",")] if terms.rlimits else []), *map(str, words(orders))]
         environment = {**os.environ, "CONCLAVE_ENDPOINTS": terms.endpoints, "CONCLAVE_USER": terms.user, "CONCLAVE_SETTINGS_FILE": "",
                        "PATH": f"{BIN}:{os.environ['PATH']}", "PYTHONPATH": str(SOURCE / "python")}
+        if terms.user:
+            environment["CONCLAVE_COMMAND_TIMEOUT"] = LOGIN_TIMEOUT
         with open(self.reports, "ab") as reports, open(self.errors, "ab") as errors:
             self.process = Process(line, cwd=cell.folder, env=environment, stdin=self.orders, stdout=reports, stderr=errors,
                                    start_new_session=True)
