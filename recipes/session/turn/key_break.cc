@@ -108,8 +108,8 @@ LeaseId session_lease_of(const Contender& holder) {
 
 std::optional<BreakWrite> next_break_write(const Contender& holder, const LeaseInfo& session,
                                            std::uint64_t random) {
-  const BreakWrite deletion{{.compares = {modified_at(holder.key, holder.mod_revision)},
-                             .success = {Delete{holder.key}}}};
+  BreakWrite deletion{{.compares = {modified_at(holder.key, holder.mod_revision)},
+                       .success = {Delete{holder.key}}}};
   if (session.remaining < Duration(0)) return deletion;
   if (is_leader(holder)) return next_move_of_leader(holder, session, random);
   Fields fields = Fields::of(holder.value);
