@@ -107,6 +107,8 @@ case "$what" in
     exit 2
     ;;
 esac
+# These compare with the last release, whose build needs spdlog.
+if [[ $what == @(bench|chaos|long) ]]; then packages+=(libspdlog-dev); fi
 if [[ " ${packages[*]} " == *" tzdata "* && ! -e /usr/share/zoneinfo/CET ]]; then
   optional+=(tzdata-legacy) # since Debian 13, it has names such as CET
 fi
