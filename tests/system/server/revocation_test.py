@@ -267,7 +267,9 @@ class OneMember(Site):
         (self.folder / "given").touch()
         own = "a/etc/conclave"
         self.shell("openssl req -x509 -newkey ed25519 -nodes -CA conclave-ca/ca.pem -CAkey conclave-ca/ca.key -subj /O=proxy -keyout proxy.key -out proxy.pem")
-        self.admin("user add ann --new-user-password secret")
+        # For a user who may read no key at all, `status` never exits with 0.
+        for line in "user add ann --new-user-password secret", "role add one", "role grant-permission one read key", "user grant-role ann one":
+            self.admin(line)
         status = self.login_line("ann:secret", "conclave-ca/root", "b") + " status"
         self.start(BIN / "conclaved", f"--proxy=https://127.0.0.1:{self.ports['a']}", f"--listen-client-urls=https://127.0.0.1:{self.ports['b']}",
                    f"--cert-file={own}/member.pem", f"--key-file={own}/member.key", f"--trusted-ca-file={own}/ca.pem", "--revocation-file=given",
