@@ -497,7 +497,7 @@ void Holds::watch(RequestId id) {
   hold.is_running_short = now >= end - margins.terminate;
   if (!hold.is_running_short) return watch_at(end - margins.terminate);
   const bool is_overdue = now >= hold.heartbeat_due;
-  std::vector<pid_t> processes = subprocesses_of(*hold.thread);
+  std::vector<pid_t> processes = subprocesses_of(hold.thread.value());
   if (processes.empty() && !is_overdue) return watch_at(now + kSubprocessCheck);
 
   std::string why = refusal() ? refusal()->message : "the session was not renewed in time";
