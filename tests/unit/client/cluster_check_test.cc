@@ -22,7 +22,7 @@ class ClusterCheckTest : public CoreFixture {
     core_->endpoints().answered_by(1);
     check_.emplace(*core_, network_,
                    [this](const std::string& line) { warnings_.push_back(line); });
-    check_->set_endpoints({"a:1", "b:1"});
+    check_.value().set_endpoints({"a:1", "b:1"});
     core_->set_cluster_check(&*check_);
   }
 
@@ -89,18 +89,19 @@ TEST_F(ClusterCheckTest, WarnsOnceOfAnEndpointThatComesBackAsAnotherCluster) {
 }
 
 TEST_F(ClusterCheckTest, ANewClientIsRefusedWhileTwoClustersAnswer) {
-  check_->set_endpoints({"a:1", "b:1", "c:1"});
+  check_.value().set_endpoints({"a:1", "b:1", "c:1"});
   acquire();
   EXPECT_FALSE(was_sent());
   answer_after({}, {{"a:1", 1}, {"b:1", 1}, {"c:1", 2}});
   EXPECT_FALSE(was_sent());
   ASSERT_TRUE(refusal_);
-  EXPECT_EQ(refusal_->code, Errc::refused);
-  EXPECT_THAT(refusal_->message, testing::HasSubstr("c:1 (cluster 2) are in different clusters"));
+  EXPECT_EQ(refusal_.value().code, Errc::refused);
+  EXPECT_THAT(refusal_.value().message,
+              testing::HasSubstr("c:1 (cluster 2) are in different clusters"));
 }
 
 TEST_F(ClusterCheckTest, AClientWithOneEndpointAsksNothing) {
-  check_->set_endpoints({"a:1"});
+  check_.value().set_endpoints({"a:1"});
   acquire();
   EXPECT_TRUE(was_sent());
   EXPECT_EQ(answer_after(ClusterCheck::kInterval, {}), 0);
@@ -127,7 +128,7 @@ TEST_F(ClusterCheckTest, ARunningClientWaitsUntilTheSecondClusterHasGone) {
   answer_after({}, {{"a:1", 1}, {"b:1", 2}});
   EXPECT_FALSE(was_sent());
   ASSERT_TRUE(refusal_);
-  EXPECT_EQ(refusal_->code, Errc::unavailable);
+  EXPECT_EQ(refusal_.value().code, Errc::unavailable);
   executor_.advance(ClusterCheck::kShortInterval);
   acquire();
   answer_after({}, {{"a:1", 1}, {"b:1", 0}});
@@ -135,7 +136,7 @@ TEST_F(ClusterCheckTest, ARunningClientWaitsUntilTheSecondClusterHasGone) {
 }
 
 TEST_F(ClusterCheckTest, OneStaleMemberDoesNotStopARunningClientOfTheMajority) {
-  check_->set_endpoints({"a:1", "b:1", "c:1"});
+  check_.value().set_endpoints({"a:1", "b:1", "c:1"});
   acquire();
   answer_after({}, {{"a:1", 1}, {"b:1", 1}, {"c:1", 0}});
   EXPECT_TRUE(was_sent());
