@@ -122,7 +122,7 @@ std::string describe_obstacle(const EmptyMember& member, const ListedPeers& peer
 }
 
 // Whoever has had a vote or an entry of this member is past the phase `founding`. So if all peers
-// answer and none is, the member has no promise to keep.
+// answer and none is, the member has no promise to keep, unless those peers were wiped too.
 EmptyStart decide_for_auto(const EmptyMember& member, const ListedPeers& peers) {
   const auto agrees = [&](const ListedPeer& peer) { return founds_same_cluster(member, peer); };
   if (std::ranges::all_of(peers, agrees)) return {};

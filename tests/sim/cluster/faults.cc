@@ -205,7 +205,8 @@ bool Faults::may_lose_data(const SimNode& node) const {
       voters = std::min(voters, applied.voters.size());
     }
   }
-  return keeper_.is_quiet() && !node.is_damaged() && lost * 2 < voters;
+  return keeper_.is_quiet() && (lost == 1 || !has_pending_change()) && !node.is_damaged() &&
+         lost * 2 < voters;
 }
 
 void Faults::damage(SimNode& node, Fault fault) {
@@ -250,7 +251,18 @@ bool Faults::may_lose_volume(const SimNode& node) const {
   // Once a majority has founded, a pre-vote that is still under way can begin the history.
   const bool has_majority = (lost - 1) * 2 < config.voters.size();
   if (!has_history && !(has_majority && awaits_pre_votes)) return true;
-  return lost * 2 < config.voters.size() && (lost == 1 || keeper_.is_quiet());
+  return lost * 2 < config.voters.size() &&
+         (lost == 1 || (keeper_.is_quiet() && !has_pending_change()));
+}
+
+// The entry of a request that has timed out can be committed much later, and then removes a voter.
+bool Faults::has_pending_change() const {
+  return std::ranges::any_of(cluster_.nodes(), [](SimNode* node) {
+    if (!node->is_running()) return false;
+    const raft::Log& log = node->replica()->raft().log();
+    return log.has_config_change(std::max(log.applied(), log.compacted().index) + 1,
+                                 log.last_index());
+  });
 }
 
 void Faults::lose_volume(SimNode& node) {
@@ -270,6 +282,18 @@ void Faults::unmount_majority() {
     return;
   }
   std::swap(nodes.back(), nodes[world.random().below(nodes.size())]);
+  // If only the victims know that the cluster has ever run, losing their volumes is a wipe.
+  const auto has_applied = [](SimNode* node) {
+    return node->replica()->state().applied_index() > 1;
+  };
+  const auto is_past_founding = [](SimNode* node) {
+    const auto told = node->describe();
+    return told && told->standing.phase != replica::Phase::founding;
+  };
+  const auto survivors = nodes.begin() + std::ssize(nodes) / 2 + 1;
+  if (std::any_of(nodes.begin(), survivors, is_past_founding) &&
+      std::none_of(survivors, nodes.end(), has_applied))
+    return;
   const Duration length = world.between(1s, 6s);
   const bool are_others_down = world.chance(1, 2);
   for (std::size_t i = 0; i < nodes.size(); ++i) {

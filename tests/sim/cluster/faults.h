@@ -36,6 +36,7 @@ class Faults {
   bool may_lose_data(const SimNode& node) const;
   void lose_volume(SimNode& node);
   bool may_lose_volume(const SimNode& node) const;
+  bool has_pending_change() const;
   void unmount_majority();
   void compact();
   void transfer();
