@@ -23,5 +23,8 @@ std::string human_size(std::uint64_t bytes);
 // Adds a detail, such as an age, to a line of status. If the line goes on to advise a command, the
 // detail stands before that clause, so that the user can copy the command up to the line's end.
 std::string with_detail(std::string line, const std::string& detail);
+// Formats a labeled text of any bytes, or returns "" if `value` is empty. Continuation lines are
+// indented, so that they cannot be mistaken for other fields.
+std::string detail_field(std::string label, std::string_view value);
 
 }  // namespace conclave::cli
