@@ -42,18 +42,34 @@ class AddressCheck(Rig):
             self.comes_to("up")
         self.comes_to("down")
 
-    def test_an_address_that_never_answers_is_up_unchecked(self) -> None:
+    def test_a_udp_socket_at_another_address_serves_nobody(self) -> None:
+        self.enterContext(socket.socket(type=socket.SOCK_DGRAM)).bind(("127.0.0.2", self.address[1]))
+        self.register("--fall", "2")
+        self.until("the reason", lambda: "Connection refused" in self.recent())
+        self.comes_to("starting")
+
+    def test_a_udp_socket_does_not_stand_in_for_a_tcp_server(self) -> None:
+        self.enterContext(socket.socket(type=socket.SOCK_DGRAM)).bind(self.address)
+        with socket.create_server(self.address):
+            self.register()
+            self.comes_to("up")
+        self.comes_to("down")
+
+    def test_a_server_that_accepts_no_more_connections_is_down(self) -> None:
         self.fill_backlog()
         self.register("--check-timeout", "100ms")
-        self.comes_to("up")
-        self.assertEqual(self.recent().count("so it is unchecked"), 1)
+        self.until("the reason", lambda: "no connection in time" in self.recent())
+        self.comes_to("starting")
 
     def test_an_address_that_falls_silent_is_down(self) -> None:
         self.enterContext(socket.create_server(self.address, backlog=0))
         self.register("--check-timeout", "200ms")
-        # The first check fills the backlog, since nobody accepts its connection.
+        self.comes_to("up")
+        # On a loaded machine, a check may have filled the backlog already.
+        filler = self.enterContext(socket.socket())
+        filler.setblocking(False)
+        filler.connect_ex(self.address)
         self.comes_to("down")
-        self.assertNotIn("unchecked", self.recent())
 
     def test_check_true_checks_nothing(self) -> None:
         self.register("--check", "true")

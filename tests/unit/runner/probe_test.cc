@@ -1,5 +1,6 @@
 #include "conclave/runner/health/probe.h"
 
+#include <atomic>
 #include <csignal>
 #include <fstream>
 #include <future>
@@ -127,6 +128,26 @@ TEST(Probe, EndsOnAStopRequest) {
 TEST(Probe, ConnectingMayBeEnough) {
   EXPECT_EQ(fault_at("tcp://" + FixedAnswer("", false).address()), "");
   EXPECT_EQ(fault_at("tcp://127.0.0.1:" + std::to_string(test::free_port())), "Connection refused");
+}
+
+TEST(Probe, AServerDoesNotSeeACheckOfItsPort) {
+  std::atomic<int> accepted = 0;
+  const auto server = Acceptor::bind({"http", "127.0.0.1", 0}).value();
+  const auto count = [&accepted](int, int connection) { accepted += UniqueFd(connection).valid(); };
+  server->start(count).value();
+  for (int i = 0; i < 100; ++i) EXPECT_EQ(fault_at("tcp://" + server->url().address()), "");
+  // The kernel completes the handshake if the check is held up for 200 ms.
+  EXPECT_LT(accepted, 10);
+}
+
+// Linux picks even ports as the source, and comes by each within one round of its range.
+TEST(Probe, DoesNotTakeItsOwnSocketForAServer) {
+  const UniqueFd taken(::socket(AF_INET, SOCK_STREAM, 0));
+  const SocketAddress nobody = resolve_host("127.0.0.1", test::free_port()).value().front();
+  ASSERT_NE(::connect(taken.get(), nobody.get(), nobody.size), 0);
+  const std::uint16_t port = SocketAddress::of_socket(taken.get()).port();
+  const Probe probe = Probe::make({.host = "127.0.0.1", .port = port}).value();
+  for (int i = 0; i < 30'000; ++i) ASSERT_FALSE(probe.run(30s)) << i;
 }
 
 TEST(Probe, SendsItsHeadersAlsoOverIpv6) {

@@ -1,9 +1,13 @@
 #include "conclave/runner/health/address_check.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <fstream>
-#include <system_error>
+#include <utility>
 
+#include <arpa/inet.h>
+
+#include "conclave/base/os/this_machine.h"
 #include "conclave/registry/instance.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/health/probe_connection.h"
@@ -13,49 +17,85 @@ namespace {
 
 constexpr int kTimeoutsUntilUnchecked = 3;
 
-// The state 07 is that of a server's socket, which has no peer. A socket on loopback, such as that
-// of a local resolver, can serve only an instance on loopback.
-bool is_bound_for_udp(const HostPort& at) {
-  const bool is_loopback =
-      at.host.starts_with("127.") || at.host == "::1" || at.host == "localhost";
-  for (const char* path : {"/proc/self/net/udp", "/proc/self/net/udp6"}) {
-    std::ifstream file(path);
-    for (std::string slot, local, remote, state, rest;
-         std::getline(file >> slot >> local >> remote >> state, rest);) {
-      if (state != "07" || std::stoul(local.substr(local.find(':') + 1), {}, 16) != at.port)
+// Returns the addresses at which servers have bound `port`. The `protocol` is "tcp" or "udp".
+std::vector<std::string> bound_addresses(const std::string& protocol, std::uint16_t port) {
+  std::vector<std::string> found;
+  for (const int family : {AF_INET, AF_INET6}) {
+    std::ifstream file("/proc/self/net/" + protocol + (family == AF_INET6 ? "6" : ""));
+    std::string slot, local, remote, state, rest;
+    for (std::getline(file, rest); std::getline(file >> slot >> local >> remote >> state, rest);) {
+      // Listeners come first, and a busy machine has very many connections.
+      if (protocol == "tcp" && state != "0A") break;
+      const std::size_t colon = local.find(':');
+      if (!remote.ends_with(":0000") || std::stoul(local.substr(colon + 1), {}, 16) != port)
         continue;
-      // The file has each four bytes of an address in reverse order.
-      const bool is_on_loopback =
-          local.find("7F:") == 6 || local.starts_with("00000000000000000000000001000000");
-      if (is_loopback || !is_on_loopback) return true;
+      // The file has each four bytes of an address as a number in this machine's byte order.
+      std::uint32_t words[4] = {};
+      for (std::size_t i = 0; i < colon / 8; ++i)
+        words[i] = static_cast<std::uint32_t>(std::stoul(local.substr(i * 8, 8), {}, 16));
+      char text[INET6_ADDRSTRLEN];
+      const std::string ip = ::inet_ntop(family, words, text, sizeof(text));
+      found.push_back(ip.contains('.') ? ip.substr(ip.rfind(':') + 1) : ip);  // ::ffff:10.0.0.7
     }
   }
-  return false;
+  return found;
+}
+
+PortFacts facts_of_port(const HostPort& at, const std::vector<SocketAddress>& addresses) {
+  PortFacts port{.tcp = bound_addresses("tcp", at.port), .udp = bound_addresses("udp", at.port)};
+  for (const SocketAddress& address : addresses) {
+    const std::string ip = address.ip();
+    port.ips.push_back(ip.substr(0, ip.find('%')));
+    port.is_own |= is_loopback(ip) || std::ranges::contains(own_ips(), ip);
+    // Debian gives a machine's own name the address 127.0.1.1, but clients get another one.
+    if (is_loopback(ip) && !is_loopback(at.host)) port.ips.append_range(own_ips());
+  }
+  return port;
 }
 
 }  // namespace
 
+UnreachedPort::Verdict UnreachedPort::judge(int error, const PortFacts& port) {
+  // Other errors, such as that of a network that is not up yet, prove nothing.
+  has_refused_ |= error == ECONNREFUSED;
+  timeouts_ = error == ETIMEDOUT ? std::min(timeouts_ + 1, kTimeoutsUntilUnchecked) : 0;
+  const bool has_ipv4 = std::ranges::any_of(port.ips, [](auto& ip) { return ip.contains('.'); });
+  const bool has_udp_wildcard = std::ranges::contains(port.udp, "::") ||
+                                (has_ipv4 && std::ranges::contains(port.udp, "0.0.0.0"));
+  const bool has_udp = std::ranges::find_first_of(port.udp, port.ips) != port.udp.end();
+  if (has_udp || (port.is_own && has_udp_wildcard)) return Verdict::up;
+  if (port.is_own) return Verdict::down;
+  // A router that forwards only UDP refuses TCP. Beside a TCP listener, as for HTTP/3, the refusal
+  // shows that the address leads elsewhere.
+  if (has_udp_wildcard && port.tcp.empty()) return Verdict::presumed_up;
+  const bool is_served =
+      !std::ranges::all_of(port.tcp, is_loopback) || !std::ranges::all_of(port.udp, is_loopback);
+  const bool is_silent = timeouts_ == kTimeoutsUntilUnchecked && !has_refused_;
+  return is_served && is_silent ? Verdict::presumed_up : Verdict::down;
+}
+
 Result<CheckRun> prepare_address_check(const std::string& address, Duration timeout) {
   const HostPort at = parse_host_port(address).value();
-  const Result<Probe> probe = Probe::make({.host = at.host, .port = at.port});
+  const ProbeTarget target{.host = at.host, .port = at.port};
+  const Result<Probe> probe = Probe::make(target);
   if (!probe) return probe.error();
-  return CheckRun([=, timeouts = 0, is_reachable = false](const std::stop_token& stop, const auto&,
-                                                          HookReport&) mutable -> Result<void> {
-    const Result<void> connected = probe->run(timeout, stop);
-    if (connected) is_reachable = true;
-    if (connected || stop.stop_requested() || is_bound_for_udp(at)) return {};
-    const std::string& why = connected.error().message;
-    const bool is_silent = why == kNoConnectionInTime && !is_reachable;
-    if (timeouts < kTimeoutsUntilUnchecked) {
-      // Other errors, such as that of a network that is not up yet, prove nothing.
-      if (why == std::generic_category().message(ECONNREFUSED)) is_reachable = true;
-      timeouts = is_silent ? timeouts + 1 : 0;
-      if (timeouts == kTimeoutsUntilUnchecked)
-        remark(address + " does not answer this machine, so it is unchecked; give a --check");
-    }
-    if (is_silent && timeouts == kTimeoutsUntilUnchecked) return {};
-    return Error{Errc::io, address + ": " + why + " (--check replaces this check; --check true " +
-                               "turns it off)"};
+  return CheckRun([=, unreached = std::optional(UnreachedPort()), has_told = false](
+                      const std::stop_token& stop, const auto&, auto&) mutable -> Result<void> {
+    using enum UnreachedPort::Verdict;
+    const Instant deadline = BootClock::now() + timeout;
+    const auto ips = probe->resolve(deadline, stop);
+    ProbeConnection connection(deadline, stop);
+    const Result<void> connected = ips ? connection.open(target, *ips, nullptr) : ips.error();
+    if (connected) unreached.reset();
+    if (connected || stop.stop_requested()) return {};
+    const auto verdict = ips && unreached
+                             ? unreached->judge(connection.connect_error(), facts_of_port(at, *ips))
+                             : down;
+    if (verdict == presumed_up && !std::exchange(has_told, true))
+      remark(address + " does not answer this machine, so only its local port is checked");
+    if (verdict != down) return {};
+    return Error{Errc::io, address + ": " + connected.error().message +
+                               " (--check replaces this check; --check true turns it off)"};
   });
 }
 

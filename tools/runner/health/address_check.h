@@ -1,15 +1,36 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "conclave/runner/health/check_options.h"
 
 namespace conclave::runner {
 
+// What this machine knows about an address that has not accepted a TCP connection.
+struct PortFacts {
+  std::vector<std::string> ips{};  // several if the address has a host name
+  bool is_own = false;
+  // The addresses at which servers on this machine have bound the same port.
+  std::vector<std::string> tcp{};
+  std::vector<std::string> udp{};
+};
+
+// Decides whether an instance that has never accepted a TCP connection is up nevertheless, because
+// it speaks UDP, or because its machine is behind NAT and cannot reach its own address. Pure.
+class UnreachedPort {
+ public:
+  enum class Verdict { down, up, presumed_up };
+  // `error` is the errno of the latest attempt to connect.
+  Verdict judge(int error, const PortFacts& port);
+
+ private:
+  int timeouts_ = 0;  // in a row
+  bool has_refused_ = false;
+};
+
 // Returns the default health check of an instance. It passes if `address`, which must be valid,
-// accepts a TCP connection, or if its port is bound for UDP on this machine. A machine behind NAT
-// may not reach its own address. So if the first three attempts time out, the check prints a
-// warning, and treats timeouts as passes until a connection succeeds.
+// accepts a TCP connection. Until that has happened once, UnreachedPort may also let it pass.
 Result<CheckRun> prepare_address_check(const std::string& address, Duration timeout);
 
 }  // namespace conclave::runner

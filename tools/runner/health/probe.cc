@@ -150,17 +150,22 @@ Result<Probe> Probe::make(ProbeTarget target) {
 Result<std::vector<SocketAddress>> Probe::resolve(Instant deadline,
                                                   const std::stop_token& stop) const {
   if (auto numeric = resolve_host(target_.host, target_.port, AI_NUMERICHOST)) return numeric;
-  // An answer that came too late for an earlier check may be out of date. If that check's lookup
-  // still runs, this one waits for it, so that lookups do not pile up.
-  static_cast<void>(lookups_->take_answers());
+  Error failure{Errc::io, "the name " + target_.host + " is not resolved in time"};
+  const auto learn = [&](const std::vector<HostLookups::Answer>& answers) {
+    for (const auto& [host, addresses, at] : answers) {
+      if (!addresses) failure.message = host + ": " + addresses.error().message;
+      if (addresses || addresses.error().code == Errc::not_found)
+        known_addresses_ = addresses.value_or(std::vector<SocketAddress>());
+    }
+  };
+  // If an earlier check's lookup still runs, this one waits for it, so that lookups do not pile up.
+  learn(lookups_->take_answers());
   if (!lookups_->is_busy()) lookups_->ask(target_.host);
-  const auto answers = lookups_->await_answers(deadline, stop);
-  if (answers.empty()) {
-    return Error{Errc::io, "the name " + target_.host + " is not resolved in time"};
-  }
-  const auto& addresses = answers.front().addresses;
-  if (addresses) return addresses;
-  return Error{Errc::io, target_.host + ": " + addresses.error().message};
+  // A silent name server must not use up the time in which a known instance may answer.
+  if (!known_addresses_.empty()) deadline -= (deadline - BootClock::now()) * 9 / 10;
+  learn(lookups_->await_answers(deadline, stop));
+  if (known_addresses_.empty()) return failure;
+  return known_addresses_;
 }
 
 Result<std::shared_ptr<SSL_CTX>> Probe::tls_context() const {

@@ -21,7 +21,7 @@ namespace conclave {
 //
 //   http[s]://HOST[:PORT][/PATH]     a GET gets a whole answer with one of `statuses`
 //   grpc[s]://HOST:PORT[/SERVICE]    grpc.health.v1.Health/Check answers SERVING
-//   tcp://HOST:PORT                  a connection is accepted
+//   tcp://HOST:PORT                  the port answers a handshake, which its program does not see
 struct ProbeTarget {
   enum class Protocol : std::uint8_t { tcp, http, grpc };
   using Statuses = std::vector<std::pair<int, int>>;  // inclusive ranges of HTTP statuses
@@ -65,15 +65,17 @@ class Probe {
   // Runs one check. Blocks for at most `timeout`, including the DNS lookup, or until `stop`. Fails
   // with `unavailable` if it cannot connect, or else `io`. The message is one printable line.
   Result<void> run(Duration timeout, const std::stop_token& stop = {}) const;
+  // Looks the target's host up. While the name servers fail, it returns the last known addresses.
+  Result<std::vector<SocketAddress>> resolve(Instant deadline, const std::stop_token& stop) const;
 
  private:
   explicit Probe(ProbeTarget target);
-  Result<std::vector<SocketAddress>> resolve(Instant deadline, const std::stop_token& stop) const;
   // Reads the TLS files. Returns null if the target does not use TLS.
   Result<std::shared_ptr<ssl_ctx_st>> tls_context() const;
 
   ProbeTarget target_;
   std::shared_ptr<HostLookups> lookups_;
+  mutable std::vector<SocketAddress> known_addresses_;
   std::shared_ptr<x509_store_st> system_cas_;  // the system's CAs, cached because loading is slow
 };
 

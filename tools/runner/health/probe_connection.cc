@@ -4,6 +4,8 @@
 #include <cerrno>
 #include <system_error>
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <poll.h>
@@ -15,6 +17,7 @@ namespace conclave {
 namespace {
 
 Error probe_failure(int why) {
+  if (why == ETIMEDOUT) return {Errc::io, "no connection in time"};
   return {Errc::io, std::generic_category().message(why)};
 }
 
@@ -28,15 +31,24 @@ std::string take_tls_reason() {
   return why != nullptr ? why : "";
 }
 
-Result<void> ProbeConnection::connect(const SocketAddress& address, Instant until) const {
-  if (::connect(socket_->fd(), address.get(), address.size) == 0) return {};
-  if (errno != EINPROGRESS) return probe_failure(errno);
-  if (!wait(POLLOUT, until)) return Error{Errc::io, kNoConnectionInTime};
+int ProbeConnection::connect(const SocketAddress& address, Instant until, bool is_half_open) const {
+  const int fd = socket_->fd();
+  // If the last packet of the handshake is delayed and a reset comes first, the server's program
+  // never sees a connection. MySQL would block a host that often connects and says nothing.
+  constexpr int kOff = 0;
+  if (is_half_open) ::setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &kOff, sizeof(kOff));
+  if (::connect(fd, address.get(), address.size) != 0 && errno != EINPROGRESS) return errno;
+  if (!wait(POLLOUT, until)) return ETIMEDOUT;
   int error = 0;
   socklen_t size = sizeof(error);
-  if (::getsockopt(socket_->fd(), SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = errno;
-  if (error != 0) return probe_failure(error);
-  return {};
+  if (::getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0) return errno;
+  // If nobody listens, Linux may pick the target's port as the source, and connect the socket to
+  // itself. Only a reset frees that port for its server at once.
+  const SocketAddress own = SocketAddress::of_socket(fd);
+  const bool is_looped = own.port() == address.port() && own.ip() == address.ip();
+  constexpr linger kReset{.l_onoff = 1, .l_linger = 0};
+  if (is_half_open || is_looped) ::setsockopt(fd, SOL_SOCKET, SO_LINGER, &kReset, sizeof(kReset));
+  return is_looped ? ECONNREFUSED : error;
 }
 
 bool ProbeConnection::wait(short events, Instant earlier) const {
@@ -105,9 +117,9 @@ Result<void> ProbeConnection::open(const ProbeTarget& target,
     SSL* const ssl = context != nullptr ? SSL_new(context) : nullptr;
     socket_ = context != nullptr ? std::make_unique<tls::TlsSocket>(fd, tls::Ssl(ssl))
                                  : std::make_unique<Socket>(fd);
-    done = connect(address, until);
-    if (done) return context != nullptr ? shake_hands(target, ssl) : done;
-    done = Error{Errc::unavailable, done.error().message};
+    connect_error_ = connect(address, until, target.protocol == ProbeTarget::Protocol::tcp);
+    if (connect_error_ == 0) return context != nullptr ? shake_hands(target, ssl) : Result<void>();
+    done = Error{Errc::unavailable, probe_failure(connect_error_).message};
   }
   return done;
 }

@@ -15,9 +15,6 @@ struct ssl_st;
 
 namespace conclave {
 
-// The error message for a target that has neither accepted nor refused the connection.
-inline constexpr char kNoConnectionInTime[] = "no connection in time";
-
 // The TCP or TLS connection of one check. All calls share one `deadline`, and return at once at a
 // stop request. They fail with `io`, or with `unavailable` if open() cannot connect.
 class ProbeConnection {
@@ -28,6 +25,8 @@ class ProbeConnection {
   // Connects to the first address that accepts. `context` is null for a target without TLS.
   Result<void> open(const ProbeTarget& target, const std::vector<SocketAddress>& addresses,
                     ssl_ctx_st* context);
+  // Returns why open() could not connect to the last address, as a value of errno.
+  int connect_error() const { return connect_error_; }
   Result<void> send(std::string_view bytes);
   // Appends received bytes to `input`. Returns false if the peer has closed the connection. With
   // `asks_for_end`, it shuts down the sending side before waiting. That makes a server such as
@@ -37,13 +36,15 @@ class ProbeConnection {
  private:
   // Waits for the poll() `events`. Returns false if the deadline or the time `earlier` comes first.
   bool wait(short events, Instant earlier = Instant::max()) const;
-  Result<void> connect(const SocketAddress& address, Instant until) const;
+  // Returns 0, or a value of errno.
+  int connect(const SocketAddress& address, Instant until, bool is_half_open) const;
   Result<void> shake_hands(const ProbeTarget& target, ssl_st* ssl) const;
 
   Instant deadline_;
   std::stop_token stop_;
   StopEvent stopped_;
   std::unique_ptr<Socket> socket_;
+  int connect_error_ = 0;
   bool has_received_ = false;
   bool has_ended_ = false;
 };
