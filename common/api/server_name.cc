@@ -12,6 +12,7 @@ namespace {
 constexpr int kServerField = 1000;
 constexpr int kLevelsField = 1001;  // cluster:u32 *( member:u64 level:u32 ), little-endian
 constexpr int kFingerprintField = 1002;
+constexpr int kHostNameField = 1003;
 constexpr int kWarningField = 1010;         // repeated
 constexpr int kEnforcerField = 1020;        // "member" or "proxy"
 constexpr int kRevocationField = 1021;      // repeated
@@ -79,8 +80,14 @@ std::vector<std::string> warnings_of(const etcdserverpb::StatusResponse& status)
   return fields_of(status, kWarningField);
 }
 
-void set_fingerprint(const std::string& fingerprint, etcdserverpb::StatusResponse& status) {
+void set_host(const std::string& name, const std::string& fingerprint,
+              etcdserverpb::StatusResponse& status) {
+  add_field(status, kHostNameField, name);
   add_field(status, kFingerprintField, fingerprint);
+}
+
+std::string host_name_of(const etcdserverpb::StatusResponse& status) {
+  return field_of(status, kHostNameField);
 }
 
 std::string fingerprint_of(const etcdserverpb::StatusResponse& status) {

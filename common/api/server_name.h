@@ -33,9 +33,11 @@ StatusLevels levels_of(const etcdserverpb::StatusResponse& status);
 void add_warning(const std::string& text, etcdserverpb::StatusResponse& status);
 std::vector<std::string> warnings_of(const etcdserverpb::StatusResponse& status);
 
-// The own_fingerprint() of the member's machine, in a further such field.
-void set_fingerprint(const std::string& fingerprint, etcdserverpb::StatusResponse& status);
+// The name and the own_fingerprint() of the member's host, in further such fields.
+void set_host(const std::string& name, const std::string& fingerprint,
+              etcdserverpb::StatusResponse& status);
 // Empty if the server states none.
+std::string host_name_of(const etcdserverpb::StatusResponse& status);
 std::string fingerprint_of(const etcdserverpb::StatusResponse& status);
 
 }  // namespace conclave::api

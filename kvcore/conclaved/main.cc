@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 #include "conclave/api/server_name.h"
-#include "conclave/base/os/fingerprint.h"
+#include "conclave/base/os/host_identity.h"
 #include "conclave/base/os/program_start.h"
 #include "conclave/base/os/resources.h"
 #include "conclave/base/os/this_machine.h"
@@ -148,7 +148,7 @@ front::Hooks hooks_of(const CertificateMonitor& certificates, const RevocationKe
           .on_shortage = [&log](const std::string& text) { log.warn(text); },
           .describe =
               [&certificates, &revocations, fingerprint](etcdserverpb::StatusResponse& status) {
-                if (!fingerprint.empty()) api::set_fingerprint(fingerprint, status);
+                if (!fingerprint.empty()) api::set_host(own_host_name(), fingerprint, status);
                 revocations.describe(certificates.own_certificates(), status);
               }};
 }

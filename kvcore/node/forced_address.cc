@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "conclave/base/os/resolver.h"
+#include "conclave/base/os/this_machine.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/url.h"
@@ -39,12 +40,12 @@ replica::PeerAddress address_of(const NodeOptions& options, const std::vector<st
     const Result<Url> url = parse_url(text);
     if (!url) continue;
     for (const std::string& ip : ips_of(*url)) {
-      const bool is_loopback = ip.starts_with("127.") || ip == "::1";
+      const bool is_local = is_loopback(ip);
       const auto is_it = [&ip](const InterfaceAddress& each) { return each.address.ip() == ip; };
-      if (!listens_at(options, ip, url->port) || (!is_loopback && std::ranges::none_of(own, is_it)))
+      if (!listens_at(options, ip, url->port) || (!is_local && std::ranges::none_of(own, is_it)))
         continue;
       address.reach =
-          std::max(address.reach, is_loopback ? Reach::from_this_machine : Reach::from_others);
+          std::max(address.reach, is_local ? Reach::from_this_machine : Reach::from_others);
     }
   }
   return address;

@@ -6,7 +6,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/digest.h"
-#include "conclave/base/os/fingerprint.h"
+#include "conclave/base/os/host_identity.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/format.h"

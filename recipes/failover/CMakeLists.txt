@@ -7,7 +7,7 @@ conclave_room(failover
           commands/go_alone.cc commands/hand_over.cc commands/pause.cc
           failsafe/candidate_failsafe.cc failsafe/cold_start.cc failsafe/link.cc failsafe/message.cc
           failsafe/promise_keeper.cc failsafe/promise_seeker.cc failsafe/roster.cc
-          host/machine_identity.cc host/running_mark.cc
+          host/running_mark.cc
           rules/alone.cc rules/data_loss.cc rules/demotion.cc rules/drain.cc rules/eligibility.cc rules/followers.cc
           rules/histories.cc rules/holders.cc rules/reason.cc rules/replay.cc rules/succession.cc rules/verdict.cc
           stored/entries.cc stored/memory.cc stored/snapshot_reader.cc

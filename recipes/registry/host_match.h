@@ -3,6 +3,7 @@
 #include <string>
 #include <string_view>
 
+#include "conclave/base/os/this_machine.h"
 #include "conclave/base/result.h"
 #include "conclave/registry/entries.h"
 #include "conclave/store/types.h"
@@ -15,7 +16,7 @@ std::string canonical_host(std::string host);
 Result<std::string> checked_host(const std::string& host);
 // Whether `host`, a result of canonical_host(), is a loopback address or "localhost".
 inline bool is_loopback_host(std::string_view host) {
-  return host.starts_with("127.") || host == "::1" || host == "localhost";
+  return is_loopback(std::string(host));
 }
 // Returns true if the address contains "%". Release 0.1 accepted these invalid addresses. They must
 // not be sent to a gateway or a DNS resolver, which might then reject the whole list of addresses.

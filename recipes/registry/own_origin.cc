@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "conclave/base/os/fingerprint.h"
+#include "conclave/base/os/host_identity.h"
 #include "conclave/base/os/resolver.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/registry/host_override.h"

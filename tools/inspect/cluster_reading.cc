@@ -280,6 +280,8 @@ void describe_member(MemberState& member, const etcdserverpb::StatusResponse& st
   const std::string release = api::server_name(status);
   member.version = release.empty() ? status.version() : release;
   member.is_etcd = release.empty();
+  member.host_name = api::host_name_of(status);
+  member.fingerprint = api::fingerprint_of(status);
   member.lag = newest_index - std::min(newest_index, status.raftappliedindex());
   member.size_bytes = status.dbsize();
   member.used_bytes = status.dbsizeinuse();

@@ -43,6 +43,8 @@ struct MemberState {
   std::optional<Split> split{};
   std::size_t lacking_revocations = 0;  // how many of the cluster's revocations the member lacks
   bool enforces_revocations = true;     // false if the member is too old to check revocations
+  std::string host_name{};  // empty if the member does not report it, as is `fingerprint`
+  std::string fingerprint{};
 
   friend bool operator==(const MemberState&, const MemberState&) = default;
 };

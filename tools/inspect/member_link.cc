@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/os/this_machine.h"
 #include "conclave/base/text/url.h"
 
 namespace conclave::inspect {
@@ -13,8 +14,7 @@ namespace {
 constexpr int kRetriesPerMember = 10;
 
 bool means_own_machine(const Url& url) {
-  return url.host == "localhost" || url.host == "::1" || url.host.starts_with("127.") ||
-         is_wildcard_host(url.host);
+  return is_loopback(url.host) || is_wildcard_host(url.host);
 }
 
 std::vector<std::string> alternatives_to(const std::string& url, const etcdserverpb::Member& member,

@@ -3,9 +3,13 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include <netinet/in.h>
 #include <sys/socket.h>
+// The C library lacks IPV6_PREFER_SRC_PUBLIC, and its header must come first.
+#include <linux/in6.h>
 
 #include "conclave/base/os/resolver.h"
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/url.h"
 
@@ -26,6 +30,20 @@ std::vector<std::string> own_ips() {
     if (const std::string ip = own.address.ip(); !ip.empty()) found.push_back(ip);
   }
   return found;
+}
+
+Result<std::string> own_ip_toward(const std::string& host, std::uint16_t port) {
+  const Result<std::vector<SocketAddress>> targets = resolve_host(host, port);
+  if (!targets) return targets.error();
+  for (const SocketAddress& target : *targets) {
+    const UniqueFd probe(::socket(target.family(), SOCK_DGRAM | SOCK_CLOEXEC, 0));
+    // A temporary IPv6 address would be gone within days.
+    const int stable = IPV6_PREFER_SRC_PUBLIC;
+    ::setsockopt(probe.get(), IPPROTO_IPV6, IPV6_ADDR_PREFERENCES, &stable, sizeof(stable));
+    if (::connect(probe.get(), target.get(), target.size) == 0)
+      return SocketAddress::of_socket(probe.get()).ip();
+  }
+  return Error{Errc::io, "no route leads there"};
 }
 
 std::string peer_ip_of(int fd) {

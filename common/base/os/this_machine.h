@@ -1,7 +1,10 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
+
+#include "conclave/base/result.h"
 
 namespace conclave {
 
@@ -10,6 +13,10 @@ bool is_loopback(const std::string& host);
 
 // The IP addresses of this machine's interfaces that are up. Empty if the system does not tell.
 std::vector<std::string> own_ips();
+
+// The IP address from which this machine would reach `host`. Sends no packet, but may block on a DNS
+// lookup. Errors: those of resolve_host(); io if no route leads there.
+Result<std::string> own_ip_toward(const std::string& host, std::uint16_t port);
 
 // The IP address of the other end of a TCP connection. Empty if that end has left already.
 std::string peer_ip_of(int fd);

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "conclave/base/digest.h"
+#include "conclave/base/os/host_identity.h"
 #include "conclave/failover/candidate/candidate_context.h"
-#include "conclave/failover/host/machine_identity.h"
 
 namespace conclave::election {
 namespace {

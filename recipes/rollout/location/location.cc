@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/base/os/this_machine.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/registry/host_override.h"
 #include "conclave/rollout/stored/entries.h"
@@ -38,7 +39,7 @@ KnownMachine KnownMachine::of(const std::string& drain_host,
   // With aliases, the host has --drain, so its drain_host is one of them unless a person gave it.
   if (!drain_host.empty() && machine.hosts.size() > 1) {
     const std::string& first = machine.hosts.front();
-    const bool is_everywhere = first.starts_with("127.") || is_default_bridge_address(first);
+    const bool is_everywhere = is_loopback(first) || is_default_bridge_address(first);
     if (!is_everywhere && std::ranges::count(machine.hosts, first) == 1) machine.named_host = first;
   }
   return machine;

@@ -12,11 +12,11 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
 #include "conclave/base/os/file.h"
+#include "conclave/base/os/host_identity.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/text.h"
 #include "conclave/session/key_part.h"
-#include "conclave/session/queue.h"
 
 namespace conclave::runner {
 namespace {
@@ -70,10 +70,7 @@ Result<StateDirectory> StateDirectory::open(const std::optional<fs::path>& path,
   const Result<std::string> number = directory.own_number();
   directory.unlock();
   if (!number) return number.error();
-  // The machine-id is not for others to see, and a container may have none.
-  const Result<std::string> id = read_file("/etc/machine-id");
-  directory.machine_id_ = HolderInfo::of_this_process("").host + "-" + hex(crc32c(id ? *id : "")) +
-                          "-" + std::string(trimmed(*number));
+  directory.machine_id_ = own_installation(trimmed(*number));
   return directory;
 }
 

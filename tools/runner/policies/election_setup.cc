@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "conclave/base/os/fingerprint.h"
+#include "conclave/base/os/host_identity.h"
 #include "conclave/base/text/display.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/own_origin.h"

@@ -15,12 +15,11 @@
 #include <netdb.h>
 #include <sys/stat.h>
 
-#include "conclave/base/os/fingerprint.h"
+#include "conclave/base/os/host_identity.h"
 #include "conclave/base/os/resolver.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/registry/own_origin.h"
 #include "conclave/rollout/location/location.h"
-#include "conclave/session/queue.h"
 
 namespace conclave::runner {
 namespace {
@@ -178,7 +177,7 @@ std::vector<std::string> own_hosts() {
     if (!host || host->starts_with("localhost") || std::ranges::count(hosts, *host) > 0) return;
     hosts.push_back(*host);
   };
-  const std::string name = HolderInfo::of_this_process("").host;
+  const std::string name = own_host_name();
   add(name);
   add(name.substr(0, name.find('.')));
   addrinfo hints{};
@@ -191,7 +190,7 @@ std::vector<std::string> own_hosts() {
 }
 
 bool is_foreign_host(const std::string& host) {
-  if (host == registry::canonical_host(HolderInfo::of_this_process("").host)) return false;
+  if (host == registry::canonical_host(own_host_name())) return false;
   const Result<std::vector<std::string>> hosts = look_up_addresses(host);
   return hosts && std::ranges::none_of(*hosts, registry::is_own_host);
 }

@@ -1,6 +1,7 @@
-#include "conclave/failover/host/machine_identity.h"
+#include "conclave/base/os/host_identity.h"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <filesystem>
 #include <memory>
@@ -15,14 +16,31 @@
 #include <netpacket/packet.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/crc32c.h"
 #include "conclave/base/digest.h"
 #include "conclave/base/os/file.h"
+#include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/numbers.h"
 
-namespace conclave::election {
+namespace conclave {
 namespace {
+
+// The machine id and the boot id should not leave the machine, so only digests are stored.
+std::string read_machine_id() {
+  return read_file("/etc/machine-id").value_or("");
+}
+
+// Names the running kernel and the network namespace of a process. Empty if /proc does not tell.
+std::string boot_of_process(const std::string& pid) {
+  const std::string boot_id = read_file("/proc/sys/kernel/random/boot_id").value_or("");
+  struct stat network {};
+  if (boot_id.empty() || ::stat(("/proc/" + pid + "/ns/net").c_str(), &network) != 0) return "";
+  return boot_id + std::to_string(network.st_ino);
+}
 
 // Whether the interface `name` is a physical network card. Its address is compared too, because
 // /sys may show the interfaces of another network namespace.
@@ -62,12 +80,67 @@ std::vector<NetworkLink> network_links() {
   return links;
 }
 
-// The machine id and the boot id should not leave the machine, so only digests are stored.
 std::string digest_text(const std::string& text) {
   return hex(digest_of("conclave elect\n" + text));
 }
 
+// Returns the "-CRC-NUMBER" of an own_installation(), or "" if the text has another form.
+std::string_view suffix_of_installation(std::string_view text) {
+  constexpr std::size_t kSuffixMin = 16;
+  const std::size_t last = text.rfind('-');
+  if (last == std::string_view::npos || last == 0) return {};
+  const std::size_t before = text.rfind('-', last - 1);
+  if (before == std::string_view::npos) return {};
+  const std::string_view suffix = text.substr(before);
+  const bool is_hexadecimal = suffix.find_first_not_of("-0123456789abcdef") == suffix.npos;
+  // A caller may name its machine by a UUID, which ends in groups of 4 and 12 hexadecimal digits.
+  // Those groups are no checksum, and two machines can share them. So only the whole UUID counts.
+  const bool is_uuid = last - before == 5 && text.size() - last == 13;
+  return is_hexadecimal && suffix.size() >= kSuffixMin && !is_uuid ? suffix : "";
+}
+
+// Returns the part that stays the same until the operating system is reinstalled.
+std::string_view lasting_part(std::string_view installation) {
+  const std::string_view suffix = suffix_of_installation(installation);
+  if (suffix.empty()) return installation;
+  const std::string_view checksum = suffix.substr(1, suffix.rfind('-') - 1);
+  const auto crc = leading_integer<std::uint32_t>(checksum, 16);
+  const bool is_blank =
+      crc == crc32c("") || crc == crc32c("\n") || crc == crc32c("uninitialized\n");
+  return is_blank ? suffix : checksum;
+}
+
 }  // namespace
+
+std::string own_host_name() {
+  std::array<char, 256> name{};
+  return ::gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "";
+}
+
+std::string network_fingerprint(const std::string& pid) {
+  const std::string boot = boot_of_process(pid);
+  return boot.empty() ? "" : "/" + hex(digest_of(boot));
+}
+
+std::string own_fingerprint() {
+  const std::string network = network_fingerprint("self");
+  const std::string name = normalized_host(own_host_name());
+  if (network.empty()) return "";
+  return hex(digest_of(read_machine_id() + name.substr(0, name.find('.')))) + network;
+}
+
+std::string own_installation(std::string_view number) {
+  return own_host_name() + "-" + hex(crc32c(read_machine_id())) + "-" + std::string(number);
+}
+
+std::string_view host_of_installation(std::string_view installation) {
+  const std::string_view suffix = suffix_of_installation(installation);
+  return suffix.empty() ? "" : installation.substr(0, installation.size() - suffix.size());
+}
+
+bool is_same_machine(std::string_view one, std::string_view other) {
+  return lasting_part(one) == lasting_part(other);
+}
 
 MachineIdentity MachineIdentity::of(const std::string& machine_id, const std::string& boot,
                                     const std::vector<NetworkLink>& links) {
@@ -87,12 +160,8 @@ MachineIdentity MachineIdentity::of(const std::string& machine_id, const std::st
 }
 
 MachineIdentity MachineIdentity::of_this_process() {
-  const Result<std::string> boot_id = read_file("/proc/sys/kernel/random/boot_id");
-  struct stat network {};
-  if (!boot_id || boot_id->empty() || ::stat("/proc/self/ns/net", &network) != 0) return {};
-  const Result<std::string> machine_id = read_file("/etc/machine-id");
-  return of(machine_id ? *machine_id : "", *boot_id + std::to_string(network.st_ino),
-            network_links());
+  const std::string boot = boot_of_process("self");
+  return boot.empty() ? MachineIdentity() : of(read_machine_id(), boot, network_links());
 }
 
 std::string MachineIdentity::encode() const {
@@ -105,4 +174,4 @@ bool MachineIdentity::covers(std::string_view encoded) const {
          (!addresses.empty() && encoded.ends_with("/" + addresses));
 }
 
-}  // namespace conclave::election
+}  // namespace conclave

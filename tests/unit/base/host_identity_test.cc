@@ -1,11 +1,11 @@
-#include "conclave/failover/host/machine_identity.h"
+#include "conclave/base/os/host_identity.h"
 
 #include <string>
 #include <vector>
 
 #include <gtest/gtest.h>
 
-namespace conclave::election {
+namespace conclave {
 namespace {
 
 // Whether a process in another boot or network namespace covers one that had the links `before`.
@@ -55,4 +55,4 @@ TEST(MachineIdentity, IsTheSameEachTime) {
 }
 
 }  // namespace
-}  // namespace conclave::election
+}  // namespace conclave
