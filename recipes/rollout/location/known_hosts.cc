@@ -1,0 +1,263 @@
+#include "conclave/rollout/location/known_hosts.h"
+
+#include <algorithm>
+#include <tuple>
+#include <unordered_map>
+#include <utility>
+
+#include "conclave/base/os/host_identity.h"
+#include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
+#include "conclave/base/text/split.h"
+#include "conclave/base/text/url.h"
+#include "conclave/registry/host_match.h"
+#include "conclave/rollout/location/location.h"
+#include "conclave/rollout/stored/entries.h"
+#include "conclave/session/fields.h"
+#include "conclave/session/key_part.h"
+#include "conclave/session/paged_read.h"
+
+namespace conclave {
+namespace {
+
+using registry::canonical_host;
+
+void add_host_alias(std::vector<std::string>& aliases, const std::string& text) {
+  std::string alias = canonical_host(text);
+  if (!alias.empty() && !std::ranges::contains(aliases, alias)) aliases.push_back(std::move(alias));
+}
+
+// Joins the keys that describe one thing, such as a host's permit and its result.
+std::vector<HostRecord> merged_records(std::vector<HostRecord> records) {
+  // Candidates on several hosts may have the same value.
+  const auto thing = [](const HostRecord& one) {
+    const std::string_view name = one.name;
+    return std::tuple<HostRecord::Kind, std::string_view, std::string_view, std::string_view>(
+        one.kind, one.item, one.id, one.kind == HostRecord::Kind::candidate ? name : "");
+  };
+  std::ranges::stable_sort(records, {}, thing);
+  std::vector<HostRecord> merged;
+  for (HostRecord& one : records) {
+    if (merged.empty() || thing(merged.back()) != thing(one)) {
+      merged.push_back(std::move(one));
+      continue;
+    }
+    HostRecord& all = merged.back();
+    if (all.name.empty()) all.name = one.name;
+    if (!one.fingerprint.empty() && (one.is_live || all.fingerprint.empty()))
+      std::tie(all.fingerprint, all.is_live) = std::tie(one.fingerprint, one.is_live);
+    for (const std::string& alias : one.aliases) add_host_alias(all.aliases, alias);
+  }
+  return merged;
+}
+
+// A machine that has several ids in one rollout acts for other hosts, so the ids are their names.
+void name_hosts_of_proxies(std::vector<HostRecord>& records) {
+  std::unordered_map<std::string, int> ids;
+  for (const HostRecord& one : records) {
+    if (one.kind != HostRecord::Kind::rollout) continue;
+    for (const std::string& writer : {one.name, one.fingerprint})
+      ids[one.item + '\n' + writer] += writer.empty() ? 0 : 1;
+  }
+  for (HostRecord& one : records) {
+    if (one.kind != HostRecord::Kind::rollout) continue;
+    if (ids[one.item + '\n' + one.name] < 2 && ids[one.item + '\n' + one.fingerprint] < 2) continue;
+    one.name = one.id;
+    one.fingerprint.clear();
+  }
+}
+
+// Puts each record on the host that its strongest clue leads to. A clue that several hosts have
+// leads nowhere, as with a virtual address or the installation of clones.
+class HostGrouping {
+ public:
+  void add(HostRecord record) {
+    const std::string name = canonical_host(record.name);
+    const std::string network = rollout::network_in(record.fingerprint);
+    const std::string running_on = record.is_live ? network : "";
+    std::vector<std::string> clues{name + '\n' + network, record.fingerprint, name, network,
+                                   rollout::installation_in(record.fingerprint)};
+    if (clues[0].size() == 1 && !record.aliases.empty()) clues[0] += record.aliases.front();
+    clues.append_range(record.aliases);
+    std::erase(clues, "");
+    const auto agree = [](const std::string& one, const std::string& other) {
+      return one.empty() || other.empty() || one == other;
+    };
+    std::size_t place = hosts.size();
+    for (const std::string& clue : clues) {
+      const auto found = places_.find(clue);
+      if (found == places_.end() || found->second == kSeveral) continue;
+      if (!agree(name, hosts[found->second].name) || !agree(running_on, networks_[found->second]))
+        continue;
+      place = found->second;
+      break;
+    }
+    if (place == hosts.size()) {
+      hosts.push_back({.name = name});
+      networks_.push_back(running_on);
+    }
+    for (std::string& clue : clues) {
+      std::size_t& known = places_.try_emplace(std::move(clue), place).first->second;
+      if (known != place) known = kSeveral;
+    }
+    for (const std::string& alias : record.aliases) add_host_alias(hosts[place].aliases, alias);
+    hosts[place].records.push_back(std::move(record));
+  }
+
+  std::vector<KnownHost> hosts;
+
+ private:
+  static constexpr std::size_t kSeveral = SIZE_MAX;
+  std::unordered_map<std::string, std::size_t> places_;
+  std::vector<std::string> networks_;  // for each host, the /NETWORK of its running system
+};
+
+Error ambiguous_host(const std::string& text, std::vector<std::string> meanings) {
+  const std::size_t count = meanings.size();
+  if (count > 3) meanings = {meanings[0], meanings[1], formatted("{} more", count - 2)};
+  return {Errc::invalid_argument,
+          printable(formatted("{} is ambiguous; it fits {}", text, joined(meanings, " and ")))};
+}
+
+}  // namespace
+
+std::string host_in_address(const std::string& address) {
+  const Result<Url> url = parse_url(address.contains("://") ? address : "http://" + address);
+  return url || is_bindable_host(address) ? canonical_host(url ? url->host : address) : "";
+}
+
+void add_host_records(const KeyValue& kv, std::vector<HostRecord>& records) {
+  std::string_view path = kv.key;
+  const std::string_view root = path.substr(0, take_until(path, '/').size() + 1);
+  HostRecord record{.item = session::decode_part(take_until(path, '/')), .is_live = kv.lease != 0};
+  if (root == roots::kRollouts && path.starts_with("s/h/")) path.remove_prefix(2);
+  const std::string_view folder = take_until(path, '/');
+  const auto is_in = [&](std::string_view its_root, std::string_view folders) {
+    return root == its_root && folder.size() == 1 && folders.contains(folder);
+  };
+  const session::Fields fields = session::Fields::of(kv.value);
+  record.fingerprint = fields.text("fingerprint");
+  if (root == roots::kServices && path == "instance") {
+    record.id = session::decode_part(folder);
+    add_host_alias(record.aliases, host_in_address(fields.text("address")));
+    if (record.aliases.empty()) return;
+    if (fields.has("own_address")) {
+      record.name = fields.text("host");
+    } else {
+      // The address leads elsewhere, or to the writer through NAT or a container's published port.
+      record.fingerprint.clear();
+      if (fields.has("runs_here") || fields.text("metadata.external") == "false")
+        add_host_alias(record.aliases, fields.text("host"));
+    }
+  } else if (is_in(roots::kElections, "cm") && fields.has("host") && !fields.has("stand_in")) {
+    record.kind = HostRecord::Kind::candidate;
+    record.id = fields.text("label");
+    record.name = fields.text("host");
+    record.is_live = folder == "c";
+    add_host_alias(record.aliases, host_in_address(record.id));
+  } else if (is_in(roots::kRollouts, "y")) {
+    for (const RolloutPlan::Host& host : rollout::listed_hosts(kv.value))
+      records.push_back(
+          {HostRecord::Kind::rollout, record.item, host.id, {}, {}, {canonical_host(host.id)}});
+    return;
+  } else if (is_in(roots::kRollouts, "ghlmnprvxz")) {
+    record.kind = HostRecord::Kind::rollout;
+    record.id = is_in(root, "gz") ? fields.text("id") : session::decode_part(path);
+    record.name = host_of_installation(fields.text("machine"));
+    for (const std::string& alias : {record.id, fields.text("drain_host"), fields.text("address")})
+      add_host_alias(record.aliases, alias);
+    for (const std::string& one : fields.lines("drain_aliases"))
+      add_host_alias(record.aliases, one);
+  }
+  if (!record.name.empty() || !record.aliases.empty()) records.push_back(std::move(record));
+}
+
+std::vector<KnownHost> group_hosts(std::vector<HostRecord> records) {
+  records = merged_records(std::move(records));
+  name_hosts_of_proxies(records);
+  // The records that say most come first, so that the others find their hosts.
+  std::ranges::stable_sort(records, {}, [](const HostRecord& one) {
+    return std::tuple(one.name.empty(), one.fingerprint.empty(), !one.is_live);
+  });
+  HostGrouping grouping;
+  for (HostRecord& record : records) grouping.add(std::move(record));
+  for (KnownHost& host : grouping.hosts) {
+    if (host.name.empty() && !host.aliases.empty()) {
+      const auto name = std::ranges::find_if_not(host.aliases, is_bindable_host);
+      host.name = name != host.aliases.end() ? *name : host.aliases.front();
+    }
+    std::erase(host.aliases, host.name);
+    std::ranges::sort(host.records, {},
+                      [](const HostRecord& one) { return std::tie(one.kind, one.item, one.id); });
+  }
+  std::ranges::stable_sort(grouping.hosts, {}, &KnownHost::name);
+  return std::move(grouping.hosts);
+}
+
+Result<std::vector<KnownHost>> read_hosts(Store& store, const std::string& own_prefix) {
+  std::vector<HostRecord> records;
+  const auto read_below = [&](const std::string& prefix) {
+    const Get first{.key = prefix, .range_end = prefix_end(prefix), .limit = 2000};
+    return session::read_in_pages(store, first, session::Pages::each_at_newest,
+                                  [&records](const GetResult& page) -> Result<bool> {
+                                    for (const KeyValue& kv : page.kvs)
+                                      add_host_records(kv, records);
+                                    return true;
+                                  });
+  };
+  for (const std::string_view root : {roots::kElections, roots::kRollouts, roots::kServices}) {
+    Result<void> read = read_below(std::string(root));
+    if (!read && own_prefix.starts_with(root)) read = read_below(own_prefix);
+    if (!read && read.error().reason != ErrorReason::missing_right) return read.error();
+  }
+  return group_hosts(std::move(records));
+}
+
+Result<const KnownHost*> find_host(const std::vector<KnownHost>& hosts, const std::string& text) {
+  const std::string wanted = registry::checked_host(text).value_or(canonical_host(text));
+  const auto is_with_domain = [start = wanted + '.'](const std::string& name) {
+    return name.starts_with(start) && !name.contains(':') && !is_bindable_host(name);
+  };
+  std::vector<const KnownHost*> by_name, by_alias, by_short_name;
+  for (const KnownHost& host : hosts) {
+    // A host that has only an address for a name has no better claim to it than others.
+    if (host.name == wanted) (is_bindable_host(wanted) ? by_alias : by_name).push_back(&host);
+    if (is_with_domain(host.name) || std::ranges::any_of(host.aliases, is_with_domain))
+      by_short_name.push_back(&host);
+    else if (std::ranges::contains(host.aliases, wanted))
+      by_alias.push_back(&host);
+  }
+  by_alias.append_range(by_short_name);
+  const auto& found = by_name.empty() ? by_alias : by_name;
+  if (found.size() == 1) return found.front();
+  if (found.empty()) return Error{Errc::not_found, "no host is known as " + printable(text)};
+  std::vector<std::string> meanings;
+  for (const KnownHost* host : found)
+    meanings.push_back(host->name + (host->aliases.empty() ? "" : " (" + host->aliases[0] + ")"));
+  return ambiguous_host(text, std::move(meanings));
+}
+
+Result<std::string> find_host_id(const std::vector<KnownHost>& hosts, const std::string& text,
+                                 HostRecord::Kind kind, std::string_view item) {
+  const auto is_in_item = [&](const HostRecord& one) {
+    return one.kind == kind && one.item == item;
+  };
+  // Hosts that take no part in the item cannot be meant, so they make no name ambiguous.
+  std::vector<KnownHost> in_item;
+  for (const KnownHost& host : hosts) {
+    for (const HostRecord& one : host.records) {
+      if (!is_in_item(one)) continue;
+      if (one.id == text) return text;
+      in_item.push_back({host.name, host.aliases, {one}});
+      in_item.back().aliases.insert(in_item.back().aliases.begin(), one.id);
+    }
+  }
+  const Result<const KnownHost*> host = find_host(in_item, text);
+  if (!host && host.error().code == Errc::not_found)
+    return Error{Errc::not_found, printable(formatted("{} has no host {}", item, text))};
+  if (!host) return host.error();
+  const HostRecord& record = (*host)->records.front();
+  return kind == HostRecord::Kind::candidate ? record.id + '@' + record.name : record.id;
+}
+
+}  // namespace conclave

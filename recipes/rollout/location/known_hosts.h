@@ -1,0 +1,53 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "conclave/base/result.h"
+#include "conclave/store/store.h"
+
+// Nothing registers a host. The hosts are put together from the records that their processes have
+// written, and every command that takes a host looks it up here. No name server is asked.
+namespace conclave {
+
+// A member, a candidate, an instance or a rollout's host, with what its record says about the host.
+struct HostRecord {
+  enum class Kind : std::uint8_t { member, candidate, instance, rollout };
+  Kind kind = Kind::instance;
+  std::string item{};  // the name of the election, the service or the rollout
+  std::string id{};    // the member's name, the candidate's value, or the id in `item`
+  // The host name and the fingerprint of the writer. They are empty if the record lacks them, or
+  // if it was written for another host.
+  std::string name{};
+  std::string fingerprint{};
+  std::vector<std::string> aliases{};  // addresses and further names, in canonical form
+  bool is_live = false;                // the writer is running
+};
+
+struct KnownHost {
+  std::string name{};                  // the host name or, if no record has that, an alias
+  std::vector<std::string> aliases{};  // its addresses and further names
+  std::vector<HostRecord> records{};   // one for each kind, item and id, and sorted by these
+};
+
+// Returns the canonical host of HOST:PORT, of a URL or of an IP address, and "" for any other text.
+std::string host_in_address(const std::string& address);
+// Appends what a key of the registry, an election or a rollout says. Ignores all other keys.
+void add_host_records(const KeyValue& kv, std::vector<HostRecord>& records);
+// Returns the hosts, sorted by name. Running systems that share a name are separate hosts.
+std::vector<KnownHost> group_hosts(std::vector<HostRecord> records);
+// Reads all services, elections and rollouts, as far as the user may. If the user may not read the
+// whole root of `own_prefix`, such as "+rollout/", the keys below `own_prefix` are read instead.
+Result<std::vector<KnownHost>> read_hosts(Store& store, const std::string& own_prefix = {});
+
+// Returns the host that has `text` as its name, or else as an alias or as a name without the
+// domain. Errors: not_found; invalid_argument if several hosts fit, which the message lists.
+Result<const KnownHost*> find_host(const std::vector<KnownHost>& hosts, const std::string& text);
+// Returns the id that the host `text` has in one election or rollout. An id stands for itself.
+// A candidate's is VALUE@HOST. Errors: those of find_host(), also for no id there, or several.
+Result<std::string> find_host_id(const std::vector<KnownHost>& hosts, const std::string& text,
+                                 HostRecord::Kind kind, std::string_view item);
+
+}  // namespace conclave
