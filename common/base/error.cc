@@ -1,22 +1,23 @@
 #include "conclave/base/error.h"
 
-#include <array>
 #include <cerrno>
 #include <system_error>
+
+#include "conclave/base/result.h"
 
 namespace conclave {
 
 std::string_view name_of(Errc code) {
-  // In the order of the codes, which begin at 1.
-  constexpr std::array kNames{"would_block",  "timed_out",         "cancelled",
-                              "unavailable",  "unknown_outcome",   "not_held",
-                              "session_lost", "mismatch",          "not_found",
-                              "compacted",    "permission_denied", "resource_exhausted",
-                              "refused",      "invalid_argument",  "io",
-                              "corrupt"};
-  static_assert(kNames.size() == static_cast<std::size_t>(Errc::corrupt));
-  const std::size_t index = static_cast<std::size_t>(code) - 1;
-  return index < kNames.size() ? kNames[index] : "unnamed";
+  return enumerator_name(code);
+}
+
+std::string to_text(const Error& error) {
+  return std::string(name_of(error.code)) + ": " + error.message;
+}
+
+void result_detail::abort_for_missing_value(const Error& error) {
+  check_failed(__FILE__, __LINE__, "has_value()",
+               "value of a Result that holds an error: " + to_text(error));
 }
 
 Error errno_error(const std::string& what, int error_number) {

@@ -2,12 +2,13 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <iosfwd>
 #include <string>
 #include <string_view>
 #include <tuple>
 #include <type_traits>
 #include <utility>
+
+#include "conclave/base/printing.h"
 
 namespace conclave {
 
@@ -104,13 +105,9 @@ struct Error {
   }
 };
 
-// Writes the code and the message, as in "timed_out: the lock is still held". The operator is a
-// template so that a program's own operator<< for Error wins overload resolution.
-template <class Traits>
-std::basic_ostream<char, Traits>& operator<<(std::basic_ostream<char, Traits>& out,
-                                             const Error& error) {
-  return out << std::string(name_of(error.code)) + ": " + error.message;
-}
+// Returns the code and the message, as in "timed_out: the lock is still held". std::format and
+// streams print the same; see printing.h.
+std::string to_text(const Error& error);
 
 // Returns an Errc::io error for a failed system call, such as "`what`: No space left on device".
 // The reason is disk_full for ENOSPC and EDQUOT.

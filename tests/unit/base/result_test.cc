@@ -1,7 +1,10 @@
 #include "conclave/base/result.h"
 
+#include <expected>
+#include <format>
 #include <memory>
 #include <sstream>
+#include <string>
 
 #include <gtest/gtest.h>
 
@@ -46,7 +49,8 @@ TEST(Result, TakesAResultThatItsOwnValueOwns) {
 }
 
 TEST(ResultDeathTest, AccessToTheWrongSideEndsTheProcess) {
-  EXPECT_DEATH((void)*half(3), "value of a Result that holds an error");
+  EXPECT_DEATH((void)*half(3), "holds an error: invalid_argument: number: must be even");
+  EXPECT_DEATH((Result<void, int>(7).value()), "value of a Result that holds an error");
 }
 
 TEST(Result, ValueOrReplacesAnErrorAndMovesAValue) {
@@ -60,6 +64,68 @@ TEST(Result, AnErrorPrintsItsCodeAndMessage) {
   std::ostringstream out;
   out << half(3).error();
   EXPECT_EQ(out.str(), "invalid_argument: number: must be even");
+}
+
+TEST(Result, AChainStopsAtItsFirstError) {
+  const auto text = [](int number) { return std::to_string(number); };
+  EXPECT_EQ(*half(8).and_then(half).transform(text), "2");
+  EXPECT_EQ(half(6).and_then(half).transform(text).error(), half(3).error());
+  EXPECT_EQ(*half(3).or_else([](const Error&) { return half(10); }), 5);
+  EXPECT_EQ(*half(4).or_else([](const Error&) { return half(10); }), 2);
+  EXPECT_EQ(half(3).transform_error(&Error::code).error(), Errc::invalid_argument);
+  EXPECT_EQ(*half(4).transform_error(&Error::code), 2);
+}
+
+TEST(Result, AChainPassesThroughVoid) {
+  int seen = 0;
+  const Result<void> noted = half(4).transform([&](int number) { seen = number; });
+  EXPECT_EQ(seen, 2);
+  EXPECT_EQ(*noted.and_then([] { return half(6); }), 3);
+  EXPECT_EQ(*noted.transform([] { return 1; }), 1);
+  EXPECT_TRUE(noted.transform_error(&Error::code));
+  const Result<void> failed = half(3).transform([](int) { FAIL(); });
+  EXPECT_FALSE(failed.and_then([] { return half(6); }));
+  EXPECT_TRUE(failed.or_else([](const Error&) { return Result<void>(); }));
+}
+
+TEST(Result, AChainMovesOnlyFromATemporary) {
+  using Box = std::unique_ptr<int>;
+  Result<Box> held(std::make_unique<int>(7));
+  EXPECT_EQ(*held.transform([](Box& box) { return ++*box; }), 8);
+  const Result<Box> moved =
+      std::move(held).transform([](Box box) { return box; }).transform_error(std::identity());
+  EXPECT_EQ(**moved, 8);
+}
+
+TEST(Result, ConvertsFromAndToExpected) {
+  const std::expected<int, Error> even = half(4);
+  const Result<int> odd = half(3);
+  const std::expected<int, Error> failed = odd;
+  EXPECT_EQ(even, 2);
+  EXPECT_EQ(failed.error(), odd.error());
+  EXPECT_EQ(*Result<int>(even), 2);
+  EXPECT_EQ(Result<int>(failed).error(), odd.error());
+
+  const std::expected<bool, Error> no = Result<bool>(false);
+  EXPECT_EQ(no, false);
+  EXPECT_FALSE(*Result<bool>(no));
+  const std::expected<void, Error> done = Result<void>();
+  const std::expected<void, Error> undone = Result<void>(odd.error());
+  EXPECT_TRUE(Result<void>(done));
+  EXPECT_EQ(Result<void>(undone).error(), odd.error());
+
+  using Box = std::unique_ptr<int>;
+  std::expected<Box, Error> box = Result<Box>(std::make_unique<int>(7));
+  EXPECT_EQ(**Result<Box>(std::move(box)), 7);
+}
+
+TEST(Printing, ErrorsAndEnumsWorkWithFormatAndStreams) {
+  EXPECT_EQ(std::format("{}", half(3).error()), "invalid_argument: number: must be even");
+  EXPECT_EQ(std::format("{:>4}|{}", Errc::io, ErrorReason::session_closed), "  io|session_closed");
+  std::ostringstream out;
+  out << Errc::would_block << ' ' << Errc::corrupt << ' ' << Errc{} << ' ' << static_cast<Errc>(99);
+  EXPECT_EQ(out.str(), "would_block corrupt unnamed unnamed");
+  static_assert(!HasText<std::errc>, "other enums are left alone");
 }
 
 }  // namespace
