@@ -1,79 +1,18 @@
 #include "conclave/cache/key_cache.h"
 
 #include <algorithm>
+#include <atomic>
+#include <functional>
 #include <mutex>
 #include <utility>
-#include <variant>
 
 #include "conclave/base/os/condition_variable.h"
+#include "conclave/cache/cache_machine.h"
 #include "conclave/machine/driver.h"
-#include "conclave/machine/prefix_follower.h"
+#include "conclave/machine/own_thread.h"
 #include "conclave/machine/wait_until.h"
 
 namespace conclave {
-namespace cache {
-
-constexpr std::int64_t kPageKeysMax = 5000;
-constexpr std::int64_t kPageBytes = std::int64_t{1} << 20;
-
-struct State {
-  KeyView view;
-  std::uint64_t loads = 0;
-  bool is_watching = false;
-  Instant answered_at = Instant::min();
-  std::optional<Error> problem;
-};
-
-// Applies a PrefixFollower's updates to a view.
-class CacheMachine final : public machine::FollowingMachine<> {
- public:
-  explicit CacheMachine(machine::FollowOptions options) : FollowingMachine(std::move(options)) {}
-
-  void on_cluster(Instant now, std::uint64_t id) { follower_.on_cluster(now, id); }
-  // A page has to arrive within a request's time, so its number of keys follows their size.
-  // NOLINTNEXTLINE(bugprone-derived-method-shadowing-base-method): the driver knows this class
-  void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer) {
-    if (!answer) {
-      page_keys_ = std::max<std::int64_t>(page_keys_ / 4, 1);
-    } else if (!answer->kvs.empty()) {
-      std::int64_t bytes = 1;
-      for (const KeyValue& kv : answer->kvs) bytes += std::ssize(kv.key) + std::ssize(kv.value);
-      page_keys_ =
-          std::clamp<std::int64_t>(kPageBytes * std::ssize(answer->kvs) / bytes, 1, kPageKeysMax);
-    }
-    FollowingMachine::on_get(now, request, answer);
-  }
-  Instant timer() const { return follower_.timer(); }
-  const State& state() const { return state_; }
-
- private:
-  void take_updates(Instant now) override {
-    FollowingMachine::take_updates(now);
-    for (Action& action : actions_) {
-      auto* read = std::get_if<machine::SendGet>(&action);
-      if (read != nullptr && !state_.is_watching) {
-        read->get.limit = std::min(read->get.limit, page_keys_);
-      }
-      if (std::holds_alternative<machine::StartWatch>(action)) state_.is_watching = true;
-      if (std::holds_alternative<machine::StopWatch>(action)) state_.is_watching = false;
-    }
-    state_.answered_at = follower_.answered_at();
-    state_.problem = follower_.problem();
-  }
-  void take(Instant, const machine::Loaded& loaded) override {
-    state_.view = KeyView(loaded.revision, loaded.kvs);
-    ++state_.loads;
-  }
-  void take(Instant, const machine::Advanced& advanced) override {
-    for (const Event& event : advanced.events) state_.view = state_.view.after(event);
-  }
-  void take(Instant, const machine::FollowFailed&) override {}  // problem() has the error
-
-  State state_;
-  std::int64_t page_keys_ = 100;
-};
-
-}  // namespace cache
 
 // Runs the machine on the executor, and lets any thread read its state.
 class KeyCache::Core final : public machine::Driver<Core> {
@@ -92,6 +31,30 @@ class KeyCache::Core final : public machine::Driver<Core> {
     run();
   }
   using Driver::stop;
+  // Any thread may call this. Returns the number that State::synced will reach.
+  std::uint64_t begin_sync() {
+    const std::uint64_t number = ++syncs_;
+    executor().post([self = shared_from_this(), number] {
+      self->machine_.sync(self->present(), number);
+      self->run();
+    });
+    return number;
+  }
+  // Calls `done` as soon as `outcome` returns a result for the state.
+  template <class Outcome>
+  void async_wait(AsyncOptions options, Handler<KeyView> done, Outcome outcome) {
+    machine::ChangeWait wait{.stop = std::move(options.stop), .deadline = options.deadline};
+    // The core keeps the wait, so a plain pointer to it is enough.
+    wait.attempt = [this, outcome = std::move(outcome), done] {
+      std::optional<Result<KeyView>> result = outcome(state());
+      if (result) done(*std::move(result));
+      return result.has_value();
+    };
+    wait.fail = std::move(done);
+    executor().post([self = shared_from_this(), wait = std::move(wait)]() mutable {
+      self->add_wait(std::move(wait));
+    });
+  }
 
   cache::State state() const {
     const std::lock_guard lock(mutex_);
@@ -131,6 +94,7 @@ class KeyCache::Core final : public machine::Driver<Core> {
   cache::CacheMachine machine_;
   const bool in_background_;
   const Instant opened_at_ = executor().now();
+  std::atomic<std::uint64_t> syncs_ = 0;
   mutable std::mutex mutex_;
   StoppableConditionVariable changed_;
   cache::State state_;  // under mutex_
@@ -152,9 +116,8 @@ Result<KeyCache> KeyCache::open(Store& store, const KeyCacheOptions& options,
   if (options.in_background) return opened;
 
   const Result<cache::State> waited = opened.core_->wait(
-      stop, options.open_timeout.deadline_from(executor.now()), [](const cache::State& state) {
-        return state.loads > 0 || (state.problem && !machine::is_transient(state.problem->code));
-      });
+      stop, options.open_timeout.deadline_from(executor.now()),
+      [](const cache::State& state) { return state.loads > 0 || state.is_refused(); });
   if (!waited && waited.error().code != Errc::timed_out) return waited.error();
   const cache::State state = waited ? *waited : opened.core_->state();
   if (state.loads > 0) return opened;
@@ -214,17 +177,30 @@ Result<KeyView> KeyCache::next(const KeyView& seen, const std::stop_token& stop,
 
 void KeyCache::async_next(KeyView seen, AsyncOptions options, Handler<KeyView> done) const {
   if (!core_->executor().runs_here()) return done(forked_child_error());
-  machine::ChangeWait wait{.stop = std::move(options.stop), .deadline = options.deadline};
-  // The core keeps the wait, so a plain pointer to it is enough.
-  wait.attempt = [core = core_.get(), seen = std::move(seen), done] {
-    cache::State state = core->state();
-    if (!core->is_news(state, seen)) return false;
-    done(std::move(state.view));
-    return true;
+  core_->async_wait(std::move(options), std::move(done),
+                    [core = core_.get(), seen = std::move(seen)](const cache::State& state) {
+                      return core->is_news(state, seen) ? std::optional(Result(state.view))
+                                                        : std::nullopt;
+                    });
+}
+
+Result<KeyView> KeyCache::sync(const std::stop_token& stop, std::optional<Instant> deadline) const {
+  if (!core_->executor().runs_here()) return forked_child_error();
+  if (machine::is_own_thread(core_->executor())) return own_thread_error();
+  const std::uint64_t number = core_->begin_sync();
+  const auto has_ended = [&](const cache::State& state) {
+    return state.sync_result(number).has_value();
   };
-  wait.fail = std::move(done);
-  core_->executor().post(
-      [core = core_, wait = std::move(wait)]() mutable { core->add_wait(std::move(wait)); });
+  const Result<cache::State> ended = core_->wait(stop, deadline, has_ended);
+  if (ended) return ended->sync_result(number).value();
+  if (ended.error().code != Errc::timed_out) return ended.error();
+  return Error{Errc::timed_out, "the cache has not caught up with the cluster in time"};
+}
+
+void KeyCache::async_sync(AsyncOptions options, Handler<KeyView> done) const {
+  if (!core_->executor().runs_here()) return done(forked_child_error());
+  core_->async_wait(std::move(options), std::move(done),
+                    std::bind_back(&cache::State::sync_result, core_->begin_sync()));
 }
 
 }  // namespace conclave

@@ -49,8 +49,8 @@ struct KeyCacheStatus {
 // reports the outage. Afterwards the cache catches up. If the store has compacted the missed
 // changes, or was wiped or restored, the cache reads all keys again.
 //
-// Caveats: the cache always lags a little, even behind your own writes. To act on a value safely,
-// compare its mod_revision in a transaction.
+// Caveats: the cache lags a little, even behind your own writes, until you call sync(). To act on a
+// value that others may still change, compare its mod_revision in a transaction.
 //
 // The cache can miss a wipe or a restore if the new store has the same cluster id, the same number
 // of keys and a higher revision. Views can then mix old and new keys, until a background check
@@ -95,6 +95,14 @@ class KeyCache {
                        std::optional<Instant> deadline = {}) const;
   // Asynchronous form of next(); see session/handler.h. Destroying the cache cancels the wait.
   void async_next(KeyView seen, AsyncOptions options, Handler<KeyView> done) const;
+
+  // Blocks until the cache shows every write that the cluster had acknowledged before this call,
+  // and returns the newest view. Later views show those writes too. It reads from the cluster once
+  // or twice, and calls that wait at the same time share these reads. During an outage it keeps
+  // trying. It fails as next() does, and also if the store refuses the cache's reads.
+  Result<KeyView> sync(const std::stop_token& stop = {},
+                       std::optional<Instant> deadline = {}) const;
+  void async_sync(AsyncOptions options, Handler<KeyView> done) const;
 
  private:
   class Core;

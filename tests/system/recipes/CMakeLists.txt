@@ -1,7 +1,7 @@
 # The recipes against the etcd that Debian packages and against our own server, beside etcdctl.
 conclave_test(recipes_etcd_test
-  SOURCES recipes_etcd_test.cc
-  LINKS conclave_client conclave_lock conclave_plain_election
+  SOURCES cache_test.cc recipes_etcd_test.cc
+  LINKS conclave_cache conclave_client conclave_lock conclave_plain_election
   LABELS etcd
   TIMEOUT 300)
 target_compile_definitions(recipes_etcd_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")

@@ -93,6 +93,18 @@ TEST_F(ServiceTest, ACacheReportsWholeTransactions) {
   EXPECT_EQ(one.next({}).value().size(), 1U);
 }
 
+TEST_F(ServiceTest, ASyncOfACacheOutlastsAnOutage) {
+  fill(0, 100, "a");
+  Client reader = connect();
+  const KeyCache cache = KeyCache::open(reader, config_keys()).value();
+  cluster_.kill(0);
+  EXPECT_EQ(cache.sync({}, BootClock::now() + 100ms).error().code, Errc::timed_out);
+  std::promise<Result<KeyView>> synced;
+  cache.async_sync({}, [&](Result<KeyView> view) { synced.set_value(std::move(view)); });
+  cluster_.start(0);
+  EXPECT_EQ(synced.get_future().get().value().size(), 100U);
+}
+
 TEST_F(ServiceTest, AValueReadFromACacheStaysValidAfterItsKeyIsDeleted) {
   Client client = connect();
   ASSERT_TRUE(client.put("config/a", std::string(100, 'a')));
