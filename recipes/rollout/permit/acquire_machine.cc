@@ -28,14 +28,7 @@ constexpr Duration kLargeServicePollInterval = std::chrono::minutes(1);
 constexpr std::int64_t kLargeServiceInstances = 200;
 constexpr Duration kGroupPollInterval = std::chrono::seconds(3);
 constexpr Duration kSurveyPollInterval = std::chrono::milliseconds(10);
-constexpr std::size_t kPlanWatchSlot = 0;
-constexpr std::size_t kBlockerWatchSlot = 1;  // Watches the key that keeps the host waiting.
-constexpr std::size_t kHoldWatchSlot = 2;
-constexpr std::size_t kRecordWatchSlot = 3;
-constexpr std::size_t kFirstServiceSlot = 4;
-constexpr std::size_t kMostWatchSlots = 34;
 constexpr std::size_t kMostCompares = 120;  // etcd takes 128 in a transaction by default.
-constexpr Duration kRevokeTimeout = std::chrono::seconds(1);
 constexpr std::size_t kLongestRecheckFailure = 1024;
 
 }  // namespace
@@ -62,10 +55,10 @@ void AcquireMachine::start(Clocks clocks) {
 
 // The driver calls this after each step.
 std::vector<AcquireMachine::Action> AcquireMachine::take_actions() {
-  CONCLAVE_CHECK(lease_ != 0 || (gate_.key.empty() && zone_.key.empty()),
+  CONCLAVE_CHECK(lease_.id != 0 || (lease_.gate.key.empty() && lease_.zone.key.empty()),
                  "a host is queued without a lease");
   if (phase_ == Phase::ended) {
-    CONCLAVE_CHECK(lease_ == 0, "a request has ended, and keeps its lease");
+    CONCLAVE_CHECK(lease_.id == 0, "a request has ended, and keeps its lease");
   } else {
     CONCLAVE_CHECK(pending_ != Request::none || read_at_ != Instant::max(),
                    "a request would wait for ever");
@@ -86,8 +79,8 @@ void AcquireMachine::read(Clocks clocks, Request request) {
   Txn txn = Snapshot::request(keys_, request_.id, "", reads_briefly_);
   services_.request(txn);
   Needs::request(keys_, txn);
-  if (!zone_.queue.empty()) txn.success.emplace_back(zone_.request(rank_));
-  txn.success.emplace_back(gate_.request(rank_));
+  if (!lease_.zone.queue.empty()) txn.success.emplace_back(lease_.zone.request(lease_.rank));
+  txn.success.emplace_back(lease_.gate.request(lease_.rank));
   send(clocks, request, std::move(txn));
 }
 
@@ -101,7 +94,7 @@ void AcquireMachine::on_txn(Clocks clocks, std::uint64_t request, const Result<T
         machine::may_have_been_applied(answer.error())) {
       attempt_.is_in_doubt = true;
     }
-    if (code != Errc::not_found || lease_ == 0) return on_error(clocks, answer.error());
+    if (code != Errc::not_found || lease_.id == 0) return on_error(clocks, answer.error());
     had_outage_ = true;
     drop_lease(clocks);
     return read(clocks);
@@ -132,12 +125,12 @@ void AcquireMachine::on_read(Clocks clocks, Request sent, const TxnResult& answe
     grace_until_ = clocks.now + semaphore::kReinstatementGrace;
   }
   const std::size_t last = answer.results.size() - 1;
-  Reading reading{*std::move(snapshot), gate_.place_in(answer.results.at(last))};
-  if (!zone_.queue.empty()) reading.zone = zone_.place_in(answer.results.at(last - 1));
+  Reading reading{*std::move(snapshot), lease_.gate.place_in(answer.results.at(last))};
+  if (!lease_.zone.queue.empty()) reading.zone = lease_.zone.place_in(answer.results.at(last - 1));
   reading.capacity = services_.take(reading.snapshot, answer, request_);
   if (reading.capacity) reading.answer = answer;
   reading.needs = Needs::read(keys_, reading.snapshot, answer);
-  canaries_due_ = canaries_due(reading.snapshot);
+  reading.canaries_due = canaries_due(reading.snapshot);
   reading.follows_note = sent == Request::read_after_note;
   decide(clocks, reading);
 }
@@ -200,43 +193,107 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   reading.window_changes_ms = windows->at(clocks.wall_ms).until_ms;
   reading.obstacles =
       obstacles(snapshot, *windows, request_.zone, clocks.wall_ms, goes_first(reading));
-  std::string service;
-  if (auto lack = reading.capacity ? reading.capacity->obstacle(request_.drain_host, &service)
-                                   : std::nullopt) {
+  if (auto lack = reading.capacity
+                      ? reading.capacity->obstacle(request_.drain_host, &reading.short_service)
+                      : std::nullopt) {
     reading.obstacles.push_back(*std::move(lack));
   }
-  // Beside another obstacle, such as a closed window, the shortage may be over before it matters.
-  if (!reading.obstacles.empty())
-    reading.short_group = reading.obstacles.size() == 1 ? service : "";
-  if (!reading.obstacles.empty()) is_needed_by_group_ = false;
-  if (is_needed_by_group_) return survey_groups(clocks, reading);
+  if (!reading.obstacles.empty()) {
+    // Beside another obstacle, such as a closed window, the shortage may be over before it matters.
+    reading.short_group = reading.obstacles.size() == 1 ? reading.short_service : "";
+    survey_.is_needed_by_group = false;
+  }
+  take_step(clocks, reading);
+}
+
+AcquireMachine::Step AcquireMachine::next_step(Instant now, const Reading& reading) const {
+  const Snapshot& snapshot = reading.snapshot;
+  if (survey_.is_needed_by_group) return Step::survey;
   const bool alone = reading.gate.ahead.empty() && reading.zone.ahead.empty();
-  if (lease_ == 0 && alone && reading.obstacles.empty() && (phase_ == Phase::direct || !waits_) &&
-      clocks.now >= grace_until_) {
-    return survey_groups(clocks, reading);
+  if (lease_.id == 0 && alone && reading.obstacles.empty() &&
+      (phase_ == Phase::direct || !waits_) && now >= grace_until_) {
+    return Step::survey;
   }
   // A host that is away may go first, so a host has to know that before it waits for others.
   // The survey may also show that instances which keep_up takes for the host's run elsewhere.
+  const StoredPlan& plan = snapshot.plan.value();
   if (surveys_ == Surveys::always && !request_.drain_host.empty() &&
-      (!plan.terms.is_standing() || !service.empty()) && plan.round != surveyed_round_ &&
+      (!plan.terms.is_standing() || !reading.short_service.empty()) &&
+      plan.round != survey_.round &&
       (reading.obstacles.empty() || kind_of(reading.obstacles[0].reason) != RefusalKind::halt)) {
-    // The caller's time may run out during the survey.
-    if (!refusal_ && !reading.obstacles.empty()) refusal_ = reading.obstacles.front();
-    reading.only_asks_if_away = true;
-    return survey_groups(clocks, reading);
+    return Step::ask_if_away;
   }
-  if (write_note(clocks, reading)) return;
-  if (!waits_) {
-    report_waiting(clocks, reading);
-    return end(clocks, RolloutAdmission{.refusal = refusal_.value()});
-  }
+  if (note_to_store(reading) || need_to_store(reading)) return Step::write_note;
+  if (!waits_) return Step::refuse;
   // Leave the queue if an operator has put the host on hold or its maintenance window is closed.
   // Otherwise it would block the hosts behind it, whose clocks or time zones may differ.
-  if (reading.find(RolloutReason::window_closed) != nullptr || snapshot.hold) {
-    drop_lease(clocks);
-    return wait(clocks, reading, "", false);
+  if (reading.find(RolloutReason::window_closed) != nullptr || snapshot.hold) return Step::stay_out;
+  return next_step_in_queue(now, reading);
+}
+
+AcquireMachine::Step AcquireMachine::next_step_in_queue(Instant now, const Reading& reading) const {
+  const Snapshot& snapshot = reading.snapshot;
+  CONCLAVE_CHECK(!snapshot.hold && reading.find(RolloutReason::window_closed) == nullptr,
+                 "a host that may not start is queued");
+  if (lease_.id == 0) return Step::get_lease;
+  if (!lease_.zone.queue.empty() && !reading.zone.taken) return Step::join_zone;
+  const bool zone_full = reading.find(RolloutReason::zone_full) != nullptr;
+  if (!reading.gate.taken) {
+    if (!reading.zone.ahead.empty()) return Step::wait_in_zone;
+    return zone_full ? Step::wait_for_zone : Step::join_gate;
   }
-  queue_up(clocks, reading);
+  if (zone_full) return Step::leave_gate;
+  if (!reading.gate.ahead.empty()) return Step::wait_in_gate;
+  // Any other obstacle also refuses the hosts behind this one.
+  if (reading.find(RolloutReason::keep_up) != nullptr && reading.obstacles.size() == 1 &&
+      phase_ != Phase::yielding) {
+    return Step::yield;
+  }
+  return reading.obstacles.empty() && now >= grace_until_ ? Step::survey : Step::wait_as_first;
+}
+
+void AcquireMachine::take_step(Clocks clocks, Reading& reading) {
+  switch (next_step(clocks.now, reading)) {
+    case Step::survey:
+      return survey_groups(clocks, reading);
+    case Step::ask_if_away:
+      // The caller's time may run out during the survey.
+      if (!refusal_ && !reading.obstacles.empty()) refusal_ = reading.obstacles.front();
+      reading.only_asks_if_away = true;
+      return survey_groups(clocks, reading);
+    case Step::write_note:
+      return write_note(clocks, reading);
+    case Step::refuse:
+      report_waiting(clocks, reading);
+      return end(clocks, RolloutAdmission{.refusal = refusal_.value()});
+    case Step::stay_out:
+      drop_lease(clocks);
+      return wait(clocks, reading, "", false);
+    case Step::get_lease:
+      if (!refusal_ && !reading.obstacles.empty()) report_waiting(clocks, reading);
+      pending_ = Request::lease;
+      actions_.emplace_back(machine::SendGrant{static_cast<LeaseId>(random_.next() >> 1) | 1,
+                                               request_.ttl,
+                                               clocks.now + machine::kRequestTimeout});
+      return;
+    case Step::join_zone:
+      return join_queue(clocks, reading.snapshot, lease_.zone);
+    case Step::join_gate:
+      return join_queue(clocks, reading.snapshot, lease_.gate);
+    case Step::leave_gate:
+      return send(clocks, Request::update, {.success = {Delete{lease_.gate.key}}});
+    case Step::yield:
+      phase_ = Phase::yielding;
+      return read(clocks);
+    case Step::wait_in_zone:
+      return wait(clocks, reading, reading.zone.ahead, false);
+    case Step::wait_for_zone:
+      return wait(clocks, reading, keys_.holders, true);
+    case Step::wait_in_gate:
+      return wait(clocks, reading, reading.gate.ahead, false);
+    case Step::wait_as_first:
+      return wait(clocks, reading, keys_.shared, true);
+  }
 }
 
 // Handles a host that will get no permit. Normally this ends the request with `refusal`. But a host
@@ -267,13 +324,13 @@ void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusa
 
 // Whether canaries are due, and this host is one of them or is needed by them.
 bool AcquireMachine::goes_first(const Reading& reading) const {
-  if (canaries_due_.empty()) return false;
-  return std::ranges::count(canaries_due_, request_.id) > 0 ||
-         (is_away_ && reading.needs.call_for(missing_from_));
+  if (reading.canaries_due.empty()) return false;
+  return std::ranges::count(reading.canaries_due, request_.id) > 0 ||
+         (survey_.is_away && reading.needs.call_for(survey_.missing_from));
 }
 
 std::optional<std::string> AcquireMachine::need_to_store(const Reading& reading) const {
-  if (!reading.short_group || !goes_first(reading)) return std::nullopt;
+  if (reading.follows_note || !reading.short_group || !goes_first(reading)) return std::nullopt;
   return reading.needs.update(*reading.short_group);
 }
 
@@ -288,7 +345,7 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading, bool st
       reading.gate.ahead.empty() && (reading.gate.taken || reading.zone.ahead.empty());
   // A host that polls its groups reads the services only when those have let it go.
   if (services_.needs(services,
-                      (is_next || goes_first(reading)) && !is_needed_by_group_ && !stays_out,
+                      (is_next || goes_first(reading)) && !survey_.is_needed_by_group && !stays_out,
                       is_read_stale_) &&
       !reading.capacity) {
     return false;
@@ -298,36 +355,41 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading, bool st
   if (zone.empty()) zone = own_zone_;
   const bool is_exempt = !services.empty() && services_.own_instances().empty();
   std::string rank =
-      queue_rank(snapshot, is_exempt, is_away_ && (canaries_due_.empty() || goes_first(reading)));
+      queue_rank(snapshot, is_exempt,
+                 survey_.is_away && (reading.canaries_due.empty() || goes_first(reading)));
   if (phase_ == Phase::yielding && !services.empty() && !is_exempt) {
-    rank = lane_rank(rank, services_.cost() + (has_other_permit_ ? request_.id : ""));
+    rank = lane_rank(rank, services_.cost() + (survey_.has_other_permit ? request_.id : ""));
   }
-  if (zone == request_.zone && rank == rank_) return true;
+  if (zone == request_.zone && rank == lease_.rank) return true;
   drop_lease(clocks);
-  zone_.queue = keys_.zone_queue(zone);
+  lease_.zone.queue = keys_.zone_queue(zone);
   request_.zone = std::move(zone);
-  rank_ = std::move(rank);
+  lease_.rank = std::move(rank);
   return false;
 }
 
-// Writes a key that makes the rollout's status show this host even if it is in no queue. The key is
-// needed while the host waits for a maintenance window. If the plan has a list of hosts, the key
-// also shows that this host has made a request. Also stores which group cannot spare a host that
-// goes first. Returns false if there is nothing to write.
-bool AcquireMachine::write_note(Clocks clocks, const Reading& reading) {
+// Returns the note that makes the rollout's status show this host even if it is in no queue, unless
+// the store has it. It is needed while the host waits for a maintenance window. If the plan has a
+// list of hosts, the note also shows that this host has made a request.
+std::optional<Waiter> AcquireMachine::note_to_store(const Reading& reading) const {
   const Snapshot& snapshot = reading.snapshot;
   const RolloutRefusal* closed = waits_ ? reading.find(RolloutReason::window_closed) : nullptr;
   const std::int64_t until_ms = closed == nullptr ? 0 : closed->until_ms;
   const bool is_unknown =
       snapshot.plan.value().has_list && !snapshot.noted && snapshot.record_revision == 0;
   const bool is_news = is_unknown || (closed != nullptr && until_ms != snapshot.noted_until_ms);
-  const std::optional<std::string> need = need_to_store(reading);
-  if ((!is_news && !need) || reading.follows_note) return false;
+  if (!is_news || reading.follows_note) return std::nullopt;
+  return Waiter{request_.id, request_.zone, since_ms_, until_ms};
+}
+
+// Stores the note, and which group cannot spare a host that goes first.
+void AcquireMachine::write_note(Clocks clocks, const Reading& reading) {
+  const Snapshot& snapshot = reading.snapshot;
   Change change(keys_, snapshot, clocks.wall_ms);
-  if (is_news) {
-    change.put(Keys::of(keys_.notes, request_.id),
-               session::encode_record(Waiter{request_.id, request_.zone, since_ms_, until_ms}));
+  if (const std::optional<Waiter> note = note_to_store(reading)) {
+    change.put(Keys::of(keys_.notes, request_.id), session::encode_record(*note));
   }
+  const std::optional<std::string> need = need_to_store(reading);
   if (need) change.put(Keys::of(keys_.needs, request_.id), *need);
   // The caller's time may run out during the write.
   if (need && !refusal_) refusal_ = reading.obstacles.front();
@@ -337,43 +399,11 @@ bool AcquireMachine::write_note(Clocks clocks, const Reading& reading) {
         session::unchanged_since(Keys::of(prefix, request_.id), snapshot.revision));
   }
   send(clocks, Request::note, std::move(txn));
-  return true;
-}
-
-void AcquireMachine::queue_up(Clocks clocks, const Reading& reading) {
-  const Snapshot& snapshot = reading.snapshot;
-  CONCLAVE_CHECK(!snapshot.hold && reading.find(RolloutReason::window_closed) == nullptr,
-                 "a host that may not start is queued");
-  if (lease_ == 0) {
-    if (!refusal_ && !reading.obstacles.empty()) report_waiting(clocks, reading);
-    pending_ = Request::lease;
-    actions_.emplace_back(machine::SendGrant{static_cast<LeaseId>(random_.next() >> 1) | 1,
-                                             request_.ttl, clocks.now + machine::kRequestTimeout});
-    return;
-  }
-  if (!zone_.queue.empty() && !reading.zone.taken) return join_queue(clocks, snapshot, zone_);
-  const bool zone_full = reading.find(RolloutReason::zone_full) != nullptr;
-  if (!reading.gate.taken) {
-    if (!reading.zone.ahead.empty()) return wait(clocks, reading, reading.zone.ahead, false);
-    if (zone_full) return wait(clocks, reading, keys_.holders, true);
-    return join_queue(clocks, snapshot, gate_);
-  }
-  if (zone_full) return send(clocks, Request::update, {.success = {Delete{gate_.key}}});
-  if (!reading.gate.ahead.empty()) return wait(clocks, reading, reading.gate.ahead, false);
-  // Any other obstacle also refuses the hosts behind this one.
-  if (reading.find(RolloutReason::keep_up) != nullptr && reading.obstacles.size() == 1 &&
-      std::exchange(phase_, Phase::yielding) != Phase::yielding) {
-    return read(clocks);
-  }
-  if (!reading.obstacles.empty() || clocks.now < grace_until_) {
-    return wait(clocks, reading, keys_.shared, true);
-  }
-  survey_groups(clocks, reading);
 }
 
 void AcquireMachine::join_queue(Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket) {
   if (ticket.key.empty()) {
-    ticket.key = ticket.queue + rank_ + semaphore::ticket(snapshot.revision, random_.next());
+    ticket.key = ticket.queue + lease_.rank + semaphore::ticket(snapshot.revision, random_.next());
   }
   const Waiter waiter{request_.id,
                       request_.zone,
@@ -384,7 +414,7 @@ void AcquireMachine::join_queue(Clocks clocks, const Snapshot& snapshot, QueueTi
                       request_.fingerprint,
                       request_.drain_names};
   send(clocks, Request::update,
-       {.success = {Put{ticket.key, session::encode_record(waiter), lease_}}});
+       {.success = {Put{ticket.key, session::encode_record(waiter), lease_.id}}});
 }
 
 void AcquireMachine::report_waiting(Clocks clocks, const Reading& reading) {
@@ -410,99 +440,78 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
                           bool is_first) {
   end_outage();
   report_waiting(clocks, reading);
-  watch(kPlanWatchSlot, keys_.plan, reading.snapshot.revision);
-  watch(kBlockerWatchSlot, watched, reading.snapshot.revision);
-  watch(kHoldWatchSlot, Keys::of(keys_.holds, request_.id), reading.snapshot.revision);
-  watch(kRecordWatchSlot, Keys::of(keys_.records, request_.id), reading.snapshot.revision);
-  watch_instances(reading);
+  for (auto& update : watches_.set(keys_, reading.snapshot, watched, instances_to_watch(reading))) {
+    std::visit([this](auto& action) { actions_.emplace_back(std::move(action)); }, update);
+  }
   // A command about one host rewrites the plan as it is. That concerns only that host, the first in
   // the queue, and those whose rank depends on other hosts.
-  const bool minds_others =
-      is_first || done_refusal_ || is_away_ || goes_first(reading) || reading.snapshot.record.begun;
-  known_plan_ = minds_others ? "" : reading.snapshot.plan_value;
+  const bool minds_others = is_first || done_refusal_ || survey_.is_away || goes_first(reading) ||
+                            reading.snapshot.record.begun;
+  watches_.known_plan = minds_others ? "" : reading.snapshot.plan_value;
   // Without a lease to renew, the host would not notice an outage.
-  if (lease_ == 0 && !done_refusal_) timers_.note_outage();
+  if (lease_.id == 0 && !done_refusal_) timers_.note_outage();
   if (is_read_stale_) return read(clocks);
   const bool awaits_canary = reading.find(RolloutReason::canaries_first) != nullptr;
   // Another plan may leave the host drained meanwhile.
-  if (awaits_canary && (!is_away_ || reading.needs.are_canaries_stuck())) surveyed_round_ = 0;
+  if (awaits_canary && (!survey_.is_away || reading.needs.are_canaries_stuck())) survey_.round = 0;
   std::int64_t wake_ms = reading.window_changes_ms;
   const auto wake_by = [&wake_ms, clocks](std::int64_t time_ms) {
     if (time_ms > clocks.wall_ms && (wake_ms == 0 || time_ms < wake_ms)) wake_ms = time_ms;
   };
-  zone_permits_.clear();
+  watches_.zone_permits.clear();
   if (is_first) {
     for (const RolloutRefusal& obstacle : reading.obstacles) wake_by(obstacle.until_ms);
     for (const Holder& holder : reading.snapshot.holders) {
       wake_by(holder.deadline_ms);
-      if (holder.zone == request_.zone) zone_permits_.push_back(Keys::of(keys_.holders, holder.id));
+      if (holder.zone == request_.zone)
+        watches_.zone_permits.push_back(Keys::of(keys_.holders, holder.id));
     }
   }
   const std::chrono::seconds interval(kQueuePollIntervalSeconds / 2 +
                                       random_.below(kQueuePollIntervalSeconds));
-  const bool may_move_to_front = goes_first(reading) && lease_ != 0;
+  const bool may_move_to_front = goes_first(reading) && lease_.id != 0;
   read_at_ = clocks.now + (is_first || may_move_to_front ? kHeadPollInterval : Duration(interval));
   if (is_first && reading.capacity &&
       std::ranges::max(reading.capacity->instances_up()) > kLargeServiceInstances) {
     read_at_ = clocks.now + kLargeServicePollInterval;
   }
   if (done_refusal_) read_at_ = clocks.now + kRecheckPollInterval;
-  if (is_needed_by_group_) read_at_ = clocks.now + kGroupPollInterval;
+  if (survey_.is_needed_by_group) read_at_ = clocks.now + kGroupPollInterval;
   // A survey takes many requests, so a host that will make one polls less often.
-  if (is_away_ && awaits_canary && lease_ != 0) {
-    read_at_ = clocks.now + (surveyed_round_ == 0 ? kHeadPollInterval : kGroupPollInterval);
+  if (survey_.is_away && awaits_canary && lease_.id != 0) {
+    read_at_ = clocks.now + (survey_.round == 0 ? kHeadPollInterval : kGroupPollInterval);
   }
   if (is_first || done_refusal_) read_at_ = std::min(read_at_, timers_.next_end());
   if (clocks.now < grace_until_) read_at_ = std::min(read_at_, grace_until_);
   alarm_.set(clocks, wake_ms);
 }
 
-void AcquireMachine::watch_instances(const Reading& reading) {
+std::vector<Watches::Target> AcquireMachine::instances_to_watch(const Reading& reading) const {
   const std::vector<RolloutPlan::KeepUp>& services = reading.snapshot.plan.value().terms.keep_up;
-  std::size_t slot = kFirstServiceSlot;
+  std::vector<Watches::Target> targets;
   const auto watch_all = [&](const std::set<std::string>& keys) {
-    for (const std::string& key : keys) {
-      if (slot < kMostWatchSlots) watch(slot++, key, services_.revision());
-    }
+    for (const std::string& key : keys) targets.push_back({key, services_.revision()});
   };
   if (reading.find(RolloutReason::keep_up) != nullptr && reading.gate.taken &&
       reading.gate.ahead.empty()) {
     for (const RolloutPlan::KeepUp& term : services) {
-      watch(slot++, registry::service_prefix(term.service), reading.snapshot.revision);
+      targets.push_back({registry::service_prefix(term.service), reading.snapshot.revision});
     }
     watch_all(reading.capacity.value().counted_permits());
-  } else if (!services.empty() && lease_ != 0) {
+  } else if (!services.empty() && lease_.id != 0) {
     watch_all(services_.own_instances());
   }
-  for (; watched_.contains(slot); ++slot) watch(slot, "", 0);
-}
-
-// A `key` that ends with a slash is watched as a prefix. An empty `key` stops the watch.
-void AcquireMachine::watch(std::size_t slot, const std::string& key, std::int64_t revision) {
-  if (std::exchange(watched_[slot], key) == key) return;
-  const auto id = static_cast<machine::WatchId>(slot);
-  if (key.empty()) {
-    actions_.emplace_back(machine::StopWatch{id});
-    return;
-  }
-  const bool is_deletion_awaited = slot == kBlockerWatchSlot && key != keys_.shared;
-  actions_.emplace_back(machine::StartWatch{id,
-                                            {.key = key,
-                                             .range_end = key.ends_with('/') ? prefix_end(key) : "",
-                                             .start_revision = revision + 1,
-                                             .no_put = is_deletion_awaited,
-                                             .seen_revision = revision}});
+  return targets;
 }
 
 void AcquireMachine::on_watch(Clocks clocks, machine::WatchId id, const WatchNotice& notice) {
   using Kind = WatchNotice::Kind;
   if (phase_ == Phase::ended || notice.kind == Kind::created || notice.kind == Kind::progress)
     return;
-  std::string& watched = watched_.at(static_cast<std::size_t>(id));
-  if (static_cast<std::size_t>(id) >= kFirstServiceSlot) services_.on_instance_changed();
+  if (Watches::is_of_instances(id)) services_.on_instance_changed();
   if (notice.kind != Kind::events) {
     if (notice.error.reason == ErrorReason::store_replaced) had_outage_ = true;
-    watched.clear();
+    watches_.on_ended(id);
     if (pending_ == Request::none) read_at_ = clocks.now + std::chrono::seconds(1);
     return;
   }
@@ -510,13 +519,7 @@ void AcquireMachine::on_watch(Clocks clocks, machine::WatchId id, const WatchNot
     is_read_stale_ = true;
     return;
   }
-  const auto is_known = [this](const Event& event) { return event.kv.value == known_plan_; };
-  if (watched == keys_.plan && !known_plan_.empty() && std::ranges::all_of(notice.events, is_known))
-    return;
-  const auto frees_zone = [this](const Event& event) {
-    return std::ranges::count(zone_permits_, event.kv.key) > 0;
-  };
-  if (watched != keys_.holders || std::ranges::any_of(notice.events, frees_zone)) read(clocks);
+  if (watches_.wakes_host(keys_, id, notice.events)) read(clocks);
 }
 
 void AcquireMachine::survey_groups(Clocks clocks, const Reading& reading) {
@@ -526,9 +529,10 @@ void AcquireMachine::survey_groups(Clocks clocks, const Reading& reading) {
   reads_briefly_ = false;  // The rules for groups look at each permit.
   if (reading.snapshot.permit_count != 0) return read(clocks);
   pending_ = Request::survey;
-  surveyed_ = reading;
+  survey_.reading = reading;
   read_at_ = clocks.now + kSurveyPollInterval;
-  const bool is_poll = reading.only_asks_if_away || is_needed_by_group_ || lacked_capacity_;
+  const bool is_poll =
+      reading.only_asks_if_away || survey_.is_needed_by_group || survey_.lacked_capacity;
   actions_.emplace_back(Fact(SurveyWanted{is_poll}));
 }
 
@@ -548,28 +552,29 @@ bool AcquireMachine::learn_names(const GroupSurvey& survey) {
 }
 
 void AcquireMachine::apply_survey(Clocks clocks) {
-  if (!survey_) {
+  if (!survey_.answer) {
     read_at_ = clocks.now + kSurveyPollInterval;
     return;
   }
   pending_ = Request::none;
-  const Result<GroupSurvey> survey = std::exchange(survey_, std::nullopt).value();
-  Reading reading = std::exchange(surveyed_, std::nullopt).value();
+  const Result<GroupSurvey> survey = std::exchange(survey_.answer, std::nullopt).value();
+  Reading reading = std::exchange(survey_.reading, std::nullopt).value();
   if (!survey) return on_error(clocks, survey.error());
-  surveyed_round_ = reading.snapshot.round();
+  survey_.round = reading.snapshot.round();
   const bool went_first = goes_first(reading);
-  const bool was_away = std::exchange(is_away_, !survey->left_drains().empty());
-  missing_from_ = survey->missing_from();
+  const bool was_away = std::exchange(survey_.is_away, !survey->left_drains().empty());
+  survey_.missing_from = survey->missing_from();
   const bool awaits_canary = went_first && !goes_first(reading);
   const bool has_new_names = learn_names(*survey);
   const auto is_own = [this](const Holder& one) { return is_for_same_machine(one, request_); };
   const bool had_other_permit =
-      std::exchange(has_other_permit_, std::ranges::any_of(survey->other_permits, is_own));
-  if (reading.only_asks_if_away || (was_away && !is_away_) || awaits_canary) return read(clocks);
+      std::exchange(survey_.has_other_permit, std::ranges::any_of(survey->other_permits, is_own));
+  if (reading.only_asks_if_away || (was_away && !survey_.is_away) || awaits_canary)
+    return read(clocks);
   // keep_up must be judged again, with the machine's new names and the other rollouts' permits.
   // That takes no request, because a host with a short timeout has no time left for one.
-  const bool lacked_capacity = std::exchange(lacked_capacity_, false);
-  if (reading.capacity && !is_needed_by_group_ &&
+  const bool lacked_capacity = std::exchange(survey_.lacked_capacity, false);
+  if (reading.capacity && !survey_.is_needed_by_group &&
       (has_new_names || !survey->other_permits.empty())) {
     reading.capacity =
         services_.take(reading.snapshot, reading.answer, request_, survey->other_permits);
@@ -577,12 +582,12 @@ void AcquireMachine::apply_survey(Clocks clocks) {
                                                       &reading.short_group.emplace())) {
       reading.obstacles = {*std::move(lack)};
       return wait_for_capacity(clocks, reading,
-                               has_new_names || had_other_permit != has_other_permit_);
+                               has_new_names || had_other_permit != survey_.has_other_permit);
     }
   }
   auto refusal = group_obstacle(keys_, reading.snapshot, *survey, clocks.wall_ms,
                                 &reading.short_group.emplace());
-  const bool has_left_queue = std::exchange(is_needed_by_group_, refusal.has_value());
+  const bool has_left_queue = std::exchange(survey_.is_needed_by_group, refusal.has_value());
   if (!refusal) {
     // The maintenance window might have closed while the caller was checking the health of the
     // cluster and the elections.
@@ -592,7 +597,7 @@ void AcquireMachine::apply_survey(Clocks clocks) {
     return admit(clocks, reading, *survey);
   }
   reading.obstacles = {*refusal};
-  if (need_to_store(reading) && write_note(clocks, reading)) return;
+  if (need_to_store(reading)) return write_note(clocks, reading);
   if (!waits_) return end(clocks, RolloutAdmission{.refusal = *std::move(refusal)});
   drop_lease(clocks);
   wait(clocks, reading, "", false);
@@ -600,8 +605,8 @@ void AcquireMachine::apply_survey(Clocks clocks) {
 
 // Set `has_news` if the survey may have changed the host's lane.
 void AcquireMachine::wait_for_capacity(Clocks clocks, const Reading& reading, bool has_news) {
-  lacked_capacity_ = true;
-  if (need_to_store(reading) && write_note(clocks, reading)) return;
+  survey_.lacked_capacity = true;
+  if (need_to_store(reading)) return write_note(clocks, reading);
   if (!waits_) return end(clocks, RolloutAdmission{.refusal = reading.obstacles.front()});
   report_waiting(clocks, reading);
   if (std::exchange(phase_, Phase::yielding) != Phase::yielding || has_news) return read(clocks);
@@ -618,7 +623,7 @@ void AcquireMachine::admit(Clocks clocks, const Reading& reading, const GroupSur
   Holder permit =
       change.admit(request_, token_, survey.lines(), survey.own_services, survey.reboot_mode);
   attempt_ = {{std::move(permit), snapshot.plan.value()}, snapshot.tally_revision};
-  for (const std::string& key : {gate_.key, zone_.key}) {
+  for (const std::string& key : {lease_.gate.key, lease_.zone.key}) {
     if (!key.empty()) change.erase(key);
   }
   if (goes_first(reading)) change.erase(Keys::of(keys_.needs, request_.id));
@@ -665,15 +670,15 @@ void AcquireMachine::on_grant(Clocks clocks, const Result<Grant>& answer) {
   if (phase_ == Phase::ended) return;
   pending_ = Request::none;
   if (!answer) return on_error(clocks, answer.error());
-  lease_ = answer->id;
-  renew_at_ = clocks.now + Duration(request_.ttl) / 3;
+  lease_.id = answer->id;
+  lease_.renew_at = clocks.now + Duration(request_.ttl) / 3;
   read(clocks);
 }
 
 void AcquireMachine::on_renew(Clocks clocks, const Result<Renewal>& answer) {
-  const bool current = std::exchange(renewing_, 0) == lease_;
-  if (phase_ == Phase::ended || lease_ == 0) return;
-  renew_at_ = clocks.now + Duration(request_.ttl) / (answer && current ? 3 : 10);
+  const bool current = std::exchange(lease_.renewing, 0) == lease_.id;
+  if (phase_ == Phase::ended || lease_.id == 0) return;
+  lease_.renew_at = clocks.now + Duration(request_.ttl) / (answer && current ? 3 : 10);
   if (answer || !current) return;
   had_outage_ = true;
   timers_.note_outage();
@@ -685,16 +690,11 @@ void AcquireMachine::on_renew(Clocks clocks, const Result<Renewal>& answer) {
 }
 
 void AcquireMachine::drop_lease(Clocks clocks) {
-  gate_.key.clear();
-  zone_.key.clear();
-  renew_at_ = Instant::max();
-  if (lease_ == 0) return;
-  ++revoking_;
-  actions_.emplace_back(machine::SendRevoke{std::exchange(lease_, 0), clocks.now + kRevokeTimeout});
+  if (const auto revoke = lease_.drop(clocks.now)) actions_.emplace_back(*revoke);
 }
 
 void AcquireMachine::on_revoke(Clocks /*clocks*/, const Result<void>& /*answer*/) {
-  if (--revoking_ == 0 && deferred_end_) actions_.emplace_back(Fact(*deferred_end_));
+  if (--lease_.revoking == 0 && deferred_end_) actions_.emplace_back(Fact(*deferred_end_));
 }
 
 void AcquireMachine::on_error(Clocks clocks, const Error& error) {
@@ -717,19 +717,13 @@ void AcquireMachine::end_outage() {
 Instant AcquireMachine::timer() const {
   if (phase_ == Phase::ended) return Instant::max();
   return std::min(
-      {read_at_, renew_at_, alarm_.timer(), giving_up_ ? giving_up_->by : Instant::max()});
+      {read_at_, lease_.renew_at, alarm_.timer(), giving_up_ ? giving_up_->by : Instant::max()});
 }
 
 void AcquireMachine::on_timer(Clocks clocks) {
   if (phase_ == Phase::ended) return;
   if (giving_up_ && clocks.now >= giving_up_->by) return end(clocks, answer_without_permit());
-  if (clocks.now >= renew_at_) {
-    renew_at_ = Instant::max();
-    if (renewing_ == 0) {
-      renewing_ = lease_;
-      actions_.emplace_back(machine::SendRenew{lease_, clocks.now + machine::kRequestTimeout});
-    }
-  }
+  if (const auto renew = lease_.renew_if_due(clocks.now)) actions_.emplace_back(*renew);
   if (!alarm_.rings(clocks) && clocks.now < read_at_) return;
   read_at_ = Instant::max();
   if (pending_ == Request::survey) return apply_survey(clocks);
@@ -769,7 +763,7 @@ void AcquireMachine::end(Clocks clocks, Result<RolloutAdmission> answer) {
   if (answer) answer->done_as_other_machine = done_as_other_machine_;
   const bool is_new_permit = answer && answer->permit && !answer->permit->resumed;
   drop_lease(clocks);
-  if (revoking_ > 0 && !is_new_permit) {
+  if (lease_.revoking > 0 && !is_new_permit) {
     deferred_end_ = machine::Ended<Value>{std::move(answer)};
   } else {
     actions_.emplace_back(Fact(machine::Ended<Value>{std::move(answer)}));

@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -75,7 +74,7 @@ class AcquireMachine {
   void on_watch(machine::Clocks clocks, machine::WatchId id, const WatchNotice& notice);
   void on_timer(machine::Clocks clocks);
   // Delivers the health of the cluster and the elections. The next on_timer() call acts on it.
-  void on_survey(Result<GroupSurvey> survey) { survey_.emplace(std::move(survey)); }
+  void on_survey(Result<GroupSurvey> survey) { survey_.answer.emplace(std::move(survey)); }
 
   std::vector<Action> take_actions();
   Instant timer() const;
@@ -97,6 +96,23 @@ class AcquireMachine {
     read_after_note,
     survey,
     admission
+  };
+  // What a host does that has no permit, and may still get one.
+  enum class Step : std::uint8_t {
+    survey,       // Nothing else is in its way.
+    ask_if_away,  // A survey that leads to no admission.
+    write_note,
+    refuse,
+    stay_out,  // Wait in no queue.
+    get_lease,
+    join_zone,
+    join_gate,
+    leave_gate,
+    yield,  // Move to a lane.
+    wait_in_zone,
+    wait_for_zone,
+    wait_in_gate,
+    wait_as_first
   };
   // The latest transaction that this host has sent to take a permit.
   struct Attempt {
@@ -126,10 +142,23 @@ class AcquireMachine {
     TxnResult answer{};
     bool only_asks_if_away = false;  // The survey for this reading leads to no admission.
     Needs needs{};
+    std::vector<std::string> canaries_due{};
+    std::string short_service{};  // The service for which keep_up refuses the host, if any.
     // Set if the host is refused; see Needs::update().
     std::optional<std::string> short_group{};
 
     const RolloutRefusal* find(RolloutReason reason) const;
+  };
+  // The survey that is under way, and what the latest one has found.
+  struct Survey {
+    std::optional<Reading> reading{};  // The rollout's state from before the survey.
+    std::optional<Result<GroupSurvey>> answer{};
+    std::int64_t round = 0;  // The plan's round at the latest survey, or 0 if a new one is due.
+    bool is_needed_by_group = false;
+    bool lacked_capacity = false;          // keep_up has refused the host after it.
+    bool has_other_permit = false;         // The machine held another rollout's permit.
+    bool is_away = false;                  // A rollout has left this host drained.
+    std::set<std::string> missing_from{};  // see GroupSurvey
   };
 
   void read(machine::Clocks clocks, Request request = Request::read);
@@ -139,8 +168,11 @@ class AcquireMachine {
   void on_own_permit(machine::Clocks clocks, const Snapshot& snapshot);
   void refuse(machine::Clocks clocks, const Reading& reading, RolloutRefusal refusal);
   bool choose_queue(machine::Clocks clocks, const Reading& reading, bool stays_out);
-  bool write_note(machine::Clocks clocks, const Reading& reading);
-  void queue_up(machine::Clocks clocks, const Reading& reading);
+  Step next_step(Instant now, const Reading& reading) const;
+  Step next_step_in_queue(Instant now, const Reading& reading) const;
+  void take_step(machine::Clocks clocks, Reading& reading);
+  std::optional<Waiter> note_to_store(const Reading& reading) const;
+  void write_note(machine::Clocks clocks, const Reading& reading);
   void join_queue(machine::Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket);
   bool goes_first(const Reading& reading) const;
   std::optional<std::string> need_to_store(const Reading& reading) const;
@@ -152,8 +184,7 @@ class AcquireMachine {
   void check_admission(const Reading& reading, const Txn& txn) const;
   void wait(machine::Clocks clocks, const Reading& reading, const std::string& watched,
             bool is_first);
-  void watch(std::size_t slot, const std::string& key, std::int64_t revision);
-  void watch_instances(const Reading& reading);
+  std::vector<Watches::Target> instances_to_watch(const Reading& reading) const;
   void report_waiting(machine::Clocks clocks, const Reading& reading);
   void on_error(machine::Clocks clocks, const Error& error);
   void end_outage();
@@ -191,34 +222,14 @@ class AcquireMachine {
   // lost permits back.
   Instant grace_until_ = Instant::min();
 
-  // The rollout's state, kept while the caller reads the health of the cluster and the elections.
-  std::optional<Reading> surveyed_{};
-  std::optional<Result<GroupSurvey>> survey_{};
-  bool is_needed_by_group_ = false;
-  bool lacked_capacity_ = false;   // keep_up refused the host after the latest survey.
-  bool has_other_permit_ = false;  // At that survey, its machine held another rollout's permit.
-  // The latest survey has found that a rollout has left this host drained.
-  bool is_away_ = false;
-  std::set<std::string> missing_from_{};  // see GroupSurvey
-  std::int64_t surveyed_round_ = 0;  // The plan's round at that survey, or 0 if a new one is due.
-  std::vector<std::string> canaries_due_{};  // at the latest read
-
+  Survey survey_{};
+  QueueLease lease_{.gate = {keys_.gate}, .zone = {keys_.zone_queue(own_zone_)}};
+  Watches watches_{};
   RestoreDetector restores_{};
   machine::TimerWatch timers_{};
   CapacityReader services_{};
 
-  LeaseId lease_ = 0;
-  LeaseId renewing_ = 0;
-  int revoking_ = 0;
-  std::string rank_ = "0";
-  QueueTicket gate_{keys_.gate};
-  QueueTicket zone_{keys_.zone_queue(own_zone_)};
-  std::map<std::size_t, std::string> watched_{};  // The watched key for each watch id.
-  std::vector<std::string> zone_permits_{};
-  std::string known_plan_{};  // A plan that is rewritten with this value does not wake the host.
-
   Instant read_at_ = Instant::max();
-  Instant renew_at_ = Instant::max();
   WallClockAlarm alarm_{};
   std::optional<GivingUp> giving_up_{};
   // The result, held back until the lease is revoked.

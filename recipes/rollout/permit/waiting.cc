@@ -1,12 +1,21 @@
 #include "conclave/rollout/permit/waiting.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
 #include "conclave/rollout/rules/obstacles.h"
 
 namespace conclave::rollout {
+namespace {
+
+constexpr std::size_t kBlockerWatchSlot = 1;
+constexpr std::size_t kFirstInstanceSlot = 4;
+constexpr std::size_t kMostWatchSlots = 34;
+constexpr Duration kRevokeTimeout = std::chrono::seconds(1);
+
+}  // namespace
 
 // Canaries and retrying hosts go first, because other hosts might be waiting for them. A host with
 // no service instance up also goes early, because its upgrade might repair an instance. A key is
@@ -42,6 +51,68 @@ QueueTicket::Place QueueTicket::place_in(const OpResult& answer) const {
     if (kv.key != key && place.ahead.empty()) place.ahead = kv.key;
   }
   return place;
+}
+
+std::optional<machine::SendRenew> QueueLease::renew_if_due(Instant now) {
+  if (now < renew_at) return std::nullopt;
+  renew_at = Instant::max();
+  if (renewing != 0) return std::nullopt;
+  renewing = id;
+  return machine::SendRenew{id, now + machine::kRequestTimeout};
+}
+
+std::optional<machine::SendRevoke> QueueLease::drop(Instant now) {
+  gate.key.clear();
+  zone.key.clear();
+  renew_at = Instant::max();
+  if (id == 0) return std::nullopt;
+  ++revoking;
+  return machine::SendRevoke{std::exchange(id, 0), now + kRevokeTimeout};
+}
+
+std::vector<Watches::Update> Watches::set(const Keys& keys, const Snapshot& snapshot,
+                                          const std::string& blocker,
+                                          const std::vector<Target>& instances) {
+  std::vector<Target> targets{{keys.plan, snapshot.revision},
+                              {blocker, snapshot.revision},
+                              {Keys::of(keys.holds, snapshot.id), snapshot.revision},
+                              {Keys::of(keys.records, snapshot.id), snapshot.revision}};
+  targets.append_range(instances);
+  targets.resize(std::clamp(targets.size(), watched_.size(), kMostWatchSlots));
+  watched_.resize(targets.size());
+  std::vector<Update> updates;
+  for (std::size_t slot = 0; slot < targets.size(); ++slot) {
+    const auto& [key, revision] = targets[slot];
+    if (std::exchange(watched_[slot], key) == key) continue;
+    const auto id = static_cast<machine::WatchId>(slot);
+    if (key.empty()) {
+      updates.emplace_back(machine::StopWatch{id});
+      continue;
+    }
+    const bool is_deletion_awaited = slot == kBlockerWatchSlot && key != keys.shared;
+    updates.emplace_back(
+        machine::StartWatch{id,
+                            {.key = key,
+                             .range_end = key.ends_with('/') ? prefix_end(key) : "",
+                             .start_revision = revision + 1,
+                             .no_put = is_deletion_awaited,
+                             .seen_revision = revision}});
+  }
+  return updates;
+}
+
+bool Watches::is_of_instances(machine::WatchId id) {
+  return static_cast<std::size_t>(id) >= kFirstInstanceSlot;
+}
+
+bool Watches::wakes_host(const Keys& keys, machine::WatchId id,
+                         const std::vector<Event>& events) const {
+  const std::string& key = watched_.at(static_cast<std::size_t>(id));
+  const auto is_known = [this](const Event& event) { return event.kv.value == known_plan; };
+  if (key == keys.plan) return known_plan.empty() || !std::ranges::all_of(events, is_known);
+  return key != keys.holders || std::ranges::any_of(events, [this](const Event& event) {
+           return std::ranges::contains(zone_permits, event.kv.key);
+         });
 }
 
 void WallClockAlarm::set(machine::Clocks clocks, std::int64_t time_ms) {

@@ -1,12 +1,16 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <variant>
+#include <vector>
 
+#include "conclave/machine/actions.h"
 #include "conclave/machine/operation.h"
 #include "conclave/rollout/stored/entries.h"
 
-// Helpers for a waiting host: its place in a queue, and an alarm for a time of day. They do no I/O.
+// The parts of a waiting host: its place in the queues, its watches and its alarm. They do no I/O.
 namespace conclave::rollout {
 
 // Returns the host's priority as a prefix for its queue keys; higher prefixes go first. Set
@@ -32,6 +36,45 @@ struct QueueTicket {
 
   Get request(const std::string& rank) const;
   Place place_in(const OpResult& answer) const;
+};
+
+// A host's tickets, and the lease that their keys have. Without a lease, a host is in no queue.
+struct QueueLease {
+  QueueTicket gate{};
+  QueueTicket zone{};
+  std::string rank = "0";
+  LeaseId id = 0;
+  LeaseId renewing = 0;  // The lease whose renewal is in flight.
+  int revoking = 0;      // How many revocations are in flight.
+  Instant renew_at = Instant::max();
+
+  std::optional<machine::SendRenew> renew_if_due(Instant now);
+  // Leaves the queues.
+  std::optional<machine::SendRevoke> drop(Instant now);
+};
+
+// What a waiting host watches, and which events there concern it.
+class Watches {
+ public:
+  using Update = std::variant<machine::StartWatch, machine::StopWatch>;
+  struct Target {
+    std::string key{};  // A key that ends with a slash is watched as a prefix; "" is not watched.
+    std::int64_t revision = 0;
+  };
+
+  // Watches the plan, the host's hold and record, the key `blocker` that keeps the host waiting,
+  // and `instances`. Returns the watches to start and to stop.
+  std::vector<Update> set(const Keys& keys, const Snapshot& snapshot, const std::string& blocker,
+                          const std::vector<Target>& instances);
+  static bool is_of_instances(machine::WatchId id);
+  void on_ended(machine::WatchId id) { watched_.at(static_cast<std::size_t>(id)).clear(); }
+  bool wakes_host(const Keys& keys, machine::WatchId id, const std::vector<Event>& events) const;
+
+  std::string known_plan{};  // A plan that is rewritten with this value does not wake the host.
+  std::vector<std::string> zone_permits{};  // Of all permits, only the end of these wakes it.
+
+ private:
+  std::vector<std::string> watched_{};  // The key for each watch id.
 };
 
 // An alarm for a wall-clock time. It keeps working if the clock is adjusted meanwhile.
