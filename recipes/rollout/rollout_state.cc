@@ -72,6 +72,7 @@ void add_records(HostTable& table, const Keys& keys, const Snapshot& snapshot,
     if (record.begun && record.state == ShownState::due) table.begun.insert(host.id);
     if (!record.zone.empty()) host.zone = std::move(record.zone);
     host.note = std::move(record.reason);
+    if (record.state == ShownState::failed) host.output = std::move(record.output);
     host.since_ms = record.ended_ms;
     host.address = std::move(record.address);
     if (record.state == ShownState::done && is_in_plan(plan, host.id)) {
@@ -144,6 +145,7 @@ void add_holders(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms
     host.holds_permit = true;
     host.zone = holder.zone;
     host.version = holder.version;
+    host.output = holder.output;
     host.note = holder.stopping ? "it is skipped, and is ending its script"
                 : holder.is_skipped()
                     ? "it has not answered its skip; skip it again to free its permit"

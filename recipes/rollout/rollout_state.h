@@ -150,6 +150,7 @@ struct RolloutHost {
   // If the host should run regularly (`conclave rollout run --every`) but has not run for two
   // intervals, this is the time of its last run. Otherwise it is 0.
   std::int64_t silent_since_ms = 0;
+  std::string output{};  // If the host has failed, the end of RolloutResult::output, as UTF-8.
 };
 std::string_view name_of(RolloutHost::State state);
 

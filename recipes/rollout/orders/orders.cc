@@ -143,6 +143,7 @@ Result<void> retry_host(const Snapshot& snapshot, Change& change) {
     Holder holder = *own;
     holder.overdue = false;
     holder.failure.clear();
+    holder.output.clear();
     change.start_deadline(holder, snapshot.plan.value().terms.deadline);
     change.write(holder);
     return {};

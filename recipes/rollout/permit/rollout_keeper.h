@@ -8,6 +8,7 @@
 #include <utility>
 #include <variant>
 
+#include "conclave/base/text/last_output.h"
 #include "conclave/machine/store_timer.h"
 #include "conclave/rollout/stored/entries.h"
 #include "conclave/semaphore/permit_keeper.h"
@@ -31,7 +32,7 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
         keys_(rollout),
         permit_(std::move(permit)),
         result_{result.kind, result.reason.substr(0, kLongestReason),
-                result.warning.substr(0, kLongestReason)},
+                result.warning.substr(0, kLongestReason), last_of_output(result.output)},
         has_gone_back_(was_recorded) {}
 
   // Call the next four functions only after this state machine has ended.

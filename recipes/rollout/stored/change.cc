@@ -229,7 +229,8 @@ void Change::record(const Holder& holder, HostState state, const std::string& re
                .took_ms = std::max<std::int64_t>(now_ms_ - holder.since_ms, 0),
                .address = holder.address,
                .former_machines = holder.id == snapshot_.id ? snapshot_.record.former_machines
-                                                            : holder.former_machines});
+                                                            : holder.former_machines,
+               .output = state == HostState::failed ? holder.output : ""});
   const RolloutPlan& plan = snapshot_.plan.value().terms;
   if (state == HostState::due) {
     // This host returns its permit without having upgraded. The wave's second health checks cannot
@@ -267,17 +268,18 @@ void Change::finish(const Holder& holder, const RolloutResult& result) {
   } else if (result.kind == ResultKind::postponed) {
     announce({"postponed", holder.id, holder.version, result.reason});
   }
+  Holder failed = holder;
+  failed.output = result.output;
   if (result.kind == ResultKind::broken) {
-    Holder broken = holder;
-    broken.failure = reason;
-    return write(broken);
+    failed.failure = reason;
+    return write(failed);
   }
   if (!holder.machine.empty()) {
     erase(keys_.receipt(holder.id, holder.token));
     erase(Keys::of(keys_.reports, holder.id));
     if (result.kind != ResultKind::postponed) erase(Keys::of(keys_.postponements, holder.id));
   }
-  if (result.kind == ResultKind::failure) return free_permit(holder, HostState::failed, reason);
+  if (result.kind == ResultKind::failure) return free_permit(failed, HostState::failed, reason);
   if (result.kind == ResultKind::success) {
     const std::string key = Keys::of(keys_.warnings, holder.id);
     result.warning.empty()
@@ -380,6 +382,7 @@ void Change::record_late(const Holder& holder, const RolloutResult& result) {
   txn_.compares.push_back(absent(Keys::of(keys_.holders, holder.id)));
   const bool good = result.kind == ResultKind::success;
   Holder late = holder;
+  late.output = result.output;
   // A revoked permit leaves a marker key (`receipt`), and an ended attempt is counted in the host's
   // result. If neither trace exists, the store was restored from a backup, so pause the rollout.
   if (!holder.machine.empty() && !snapshot_.receipt && snapshot_.record.attempts < holder.attempt) {

@@ -258,6 +258,7 @@ void Holder::describe(FieldCodec& codec) {
   codec.if_set("former_machines", former_machines);
   codec.if_set("skip_reason", skip_reason);
   codec.if_set("stopping", stopping);
+  codec.if_set("output", output);
 }
 
 std::string Holder::encode() const {
@@ -279,6 +280,7 @@ void Record::describe(FieldCodec& codec) {
   codec.if_set("reason", reason);
   codec.if_set("address", address);
   codec.if_set("former_machines", former_machines);
+  codec.if_set("output", output);
 }
 
 std::string Record::encode(std::int64_t round) const {

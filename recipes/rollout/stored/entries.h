@@ -195,6 +195,7 @@ struct Holder {
   std::string rollout{};      // Set only in GroupSurvey::other_permits. Not stored.
   std::string skip_reason{};  // The operator's reason, if is_skipped().
   bool stopping = false;      // The host has seen the skip, and frees the permit after its script.
+  std::string output{};       // The end of the upgrade's output, if `failure` is set.
 
   // A skip changes the token. So the host finds its permit revoked, while the permit still counts.
   static constexpr std::string_view kSkippedSuffix = "-skipped";
@@ -224,6 +225,7 @@ struct Record {
   // Other machines that have already finished this version under the same host id. Without this
   // list, two machines sharing an id would each look newly installed, and would upgrade for ever.
   std::vector<std::string> former_machines{};
+  std::string output{};  // The end of the upgrade's output, if it has failed.
 
   void describe(session::FieldCodec& codec);
   std::string encode(std::int64_t round) const;

@@ -166,7 +166,8 @@ Json rollout_host_json(const RolloutHost& host) {
       .add("activity_since_ms", host.activity_since_ms)
       .add("postponed_since_ms", host.postponed_since_ms)
       .add("is_reason_current", host.is_reason_current)
-      .add("silent_since_ms", host.silent_since_ms);
+      .add("silent_since_ms", host.silent_since_ms)
+      .add("output", host.output);
 }
 
 Json rollout_success_json(const RolloutState::Success& success) {
@@ -238,6 +239,7 @@ std::string rollout_text(const RolloutState& state) {
   for (const RolloutHost& host : state.hosts) {
     if (host.state == RolloutHost::State::done && !host.held && !host.recheck_overdue) continue;
     add(rollout_host_line(host, plan, *clock));
+    text += detail_field("    output:", host.output);
   }
   for (const RolloutState::Success& success : state.successes) {
     add(formatted("last run {}, ended {}", success.host, clock->text(success.ended_ms)));
