@@ -35,6 +35,7 @@ void HostReport::describe(session::FieldCodec& codec) {
   codec.always("since_ms", since_ms);
   codec.if_set("repeated_ms", repeated_ms);
   codec.if_set("boot_id", boot_id);
+  codec.if_set_unbounded("cluster", cluster);
 }
 
 void CheckIn::describe(session::FieldCodec& codec) {
@@ -54,6 +55,7 @@ bool HostReporter::write(const std::string& prefix, HostReport report, bool keep
   const std::string key = Keys::of(prefix, id_);
   report.since_ms = report.repeated_ms = store_.executor().wall_clock_ms();
   if (report.token.empty()) report.boot_id = boot_id_;
+  report.cluster = static_cast<std::int64_t>(store_.cluster_id());
   Txn txn{.compares = {exists(keys_.plan)}};
   if (keeps_time) {
     const Result<GetResult> read = session::read(store_, {.key = key}, kReportTimeout);
@@ -65,8 +67,8 @@ bool HostReporter::write(const std::string& prefix, HostReport report, bool keep
       if (stored.kind != report.kind || stored.token != report.token) continue;
       if (!stored.boot_id.empty() && stored.boot_id != report.boot_id) continue;
       const bool is_recent = report.repeated_ms - stored.repeated_ms < kRepeatIntervalMs;
-      if (stored.text == report.text && kv.lease == lease && is_recent && !is_in_doubt_)
-        return true;
+      const bool is_same = stored.text == report.text && stored.cluster == report.cluster;
+      if (is_same && kv.lease == lease && is_recent && !is_in_doubt_) return true;
       report.since_ms = stored.since_ms;
     }
   }

@@ -25,7 +25,8 @@ struct HostReport {
   std::int64_t since_ms = 0;
   // When the host last made this report, to within some minutes. Release 0.5 does not store it.
   std::int64_t repeated_ms = 0;
-  std::string boot_id{};  // The boot in which the host wanted to reboot. Empty for other work.
+  std::string boot_id{};     // The boot in which the host wanted to reboot. Empty for other work.
+  std::int64_t cluster = 0;  // The id of the cluster that the host wrote to, or 0 if unknown.
 
   void describe(session::FieldCodec& codec);
 };
