@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <fstream>
+#include <sstream>
 #include <utility>
 
 #include <arpa/inet.h>
@@ -18,7 +19,8 @@ namespace {
 constexpr int kTimeoutsUntilUnchecked = 3;
 
 // Returns the addresses at which servers have bound `port`. The `protocol` is "tcp" or "udp".
-std::vector<std::string> bound_addresses(const std::string& protocol, std::uint16_t port) {
+std::vector<std::string> bound_addresses(const std::string& protocol, std::uint16_t port,
+                                         std::vector<std::string>* inodes = nullptr) {
   std::vector<std::string> found;
   for (const int family : {AF_INET, AF_INET6}) {
     std::ifstream file("/proc/self/net/" + protocol + (family == AF_INET6 ? "6" : ""));
@@ -36,6 +38,10 @@ std::vector<std::string> bound_addresses(const std::string& protocol, std::uint1
       char text[INET6_ADDRSTRLEN];
       const std::string ip = ::inet_ntop(family, words, text, sizeof(text));
       found.push_back(ip.contains('.') ? ip.substr(ip.rfind(':') + 1) : ip);  // ::ffff:10.0.0.7
+      if (std::string skipped; inodes != nullptr) {
+        std::istringstream(rest) >> skipped >> skipped >> skipped >> skipped >> skipped >>
+            inodes->emplace_back();
+      }
     }
   }
   return found;
@@ -72,6 +78,20 @@ UnreachedPort::Verdict UnreachedPort::judge(int error, const PortFacts& port) {
       !std::ranges::all_of(port.tcp, is_loopback) || !std::ranges::all_of(port.udp, is_loopback);
   const bool is_silent = timeouts_ == kTimeoutsUntilUnchecked && !has_refused_;
   return is_served && is_silent ? Verdict::presumed_up : Verdict::down;
+}
+
+std::set<std::string> listeners_at(const std::string& address) {
+  const HostPort at = parse_host_port(address).value_or(HostPort{});
+  const bool is_name =
+      !at.host.contains(':') && at.host.find_first_not_of("0123456789.") != at.host.npos;
+  std::vector<std::string> inodes;
+  const std::vector<std::string> ips = bound_addresses("tcp", at.port, &inodes);
+  std::set<std::string> found;
+  for (std::size_t i = 0; i < ips.size(); ++i) {
+    if (is_name || ips[i] == at.host || ips[i] == "0.0.0.0" || ips[i] == "::")
+      found.insert(inodes[i]);
+  }
+  return found;
 }
 
 Result<CheckRun> prepare_address_check(const std::string& address, Duration timeout) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -28,6 +29,9 @@ class UnreachedPort {
   int timeouts_ = 0;  // in a row
   bool has_refused_ = false;
 };
+
+// Identifies the TCP sockets of this machine that listen for `address`. A restart replaces them.
+std::set<std::string> listeners_at(const std::string& address);
 
 // Returns the default health check of an instance. It passes if `address`, which must be valid,
 // accepts a TCP connection. Until that has happened once, UnreachedPort may also let it pass.
