@@ -2,7 +2,6 @@
 
 #include <chrono>
 #include <memory>
-#include <stop_token>
 #include <string>
 #include <utility>
 #include <vector>
@@ -10,9 +9,8 @@
 #include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
-#include "conclave/session/handler.h"
+#include "conclave/lock/basic_mutex.h"
 #include "conclave/session/holding.h"
-#include "conclave/session/queue.h"
 #include "conclave/session/session.h"
 
 namespace conclave {
@@ -40,7 +38,7 @@ class [[nodiscard]] MultiLock : private Holding {
   Result<void> release(Timeout timeout = std::chrono::seconds(5)) { return give_back(timeout); }
 
  private:
-  friend class MultiMutex;
+  friend class locks::Acquirable<MultiLock>;
   MultiLock(std::shared_ptr<session::Claim> turn, std::vector<std::string> names)
       : Holding(std::move(turn)), names_(std::move(names)) {}
 
@@ -58,6 +56,7 @@ struct MultiMutexOptions {
 // Caveats. While a MultiMutex waits for one lock, it keeps its place in the other locks' queues, so
 // later callers wait behind it. It can deadlock with a process that holds one lock and then asks
 // for another. In other respects it behaves like a Mutex (mutex.h), and uses the same queues.
+// While it waits, WaitStatus::name says which lock is still busy.
 //
 // Any thread may call the methods. The Session should outlive the MultiMutex.
 //
@@ -65,24 +64,13 @@ struct MultiMutexOptions {
 //   Result<MultiLock> lock = accounts.acquire(stop);
 //   if (!lock) return lock.error();
 //   Result<TxnResult> done = lock->txn().then(debit).then(credit).commit();
-class MultiMutex {
+class MultiMutex : public locks::Acquirable<MultiLock> {
  public:
   // Duplicate names are ignored. If `names` is empty, has more than 32 names, or has one that Mutex
   // refuses, every attempt to acquire fails with invalid_argument.
   MultiMutex(Session& session, std::vector<std::string> names, MultiMutexOptions options = {});
 
-  const std::vector<std::string>& names() const CONCLAVE_LIFETIME_BOUND { return names_; }
-
-  // These work like Mutex's methods. While waiting, WaitStatus::name says which lock is still busy.
-  Result<MultiLock> acquire(std::stop_token stop = {});
-  Result<MultiLock> acquire(const AcquireOptions& options);
-  Result<MultiLock> try_acquire();
-  void async_acquire(AsyncOptions options, Handler<MultiLock> done);
-
- private:
-  std::shared_ptr<session::SessionSource> session_;
-  std::vector<std::string> names_;
-  MultiMutexOptions options_;
+  const std::vector<std::string>& names() const CONCLAVE_LIFETIME_BOUND { return request_.names; }
 };
 
 }  // namespace conclave

@@ -1,28 +1,19 @@
 #pragma once
 
 #include <chrono>
-#include <map>
 #include <memory>
-#include <mutex>
-#include <stop_token>
 #include <string>
-#include <thread>
 #include <utility>
 
-#include "conclave/base/clock.h"
-#include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
+#include "conclave/lock/basic_mutex.h"
 #include "conclave/session/fence.h"
 #include "conclave/session/holding.h"
 #include "conclave/session/queue.h"
 #include "conclave/session/session.h"
 
 namespace conclave {
-
-namespace session {
-struct TurnConfig;
-}
 
 // A held lock. session/holding.h has its fence(), valid(), lost(), guard() and txn(), and says what
 // they cannot do: only txn() and fences exclude a holder that was paused for longer than its
@@ -37,8 +28,9 @@ class [[nodiscard]] Lock : public Holding {
   Result<void> release(Timeout timeout = std::chrono::seconds(5)) { return give_back(timeout); }
 
  private:
-  friend class Mutex;
-  explicit Lock(std::shared_ptr<session::Claim> turn) : Holding(std::move(turn)) {}
+  friend class locks::Acquirable<Lock>;
+  Lock(std::shared_ptr<session::Claim> turn, std::shared_ptr<session::Level> level)
+      : Holding(std::move(turn), std::move(level)) {}
 };
 
 struct MutexOptions {
@@ -47,6 +39,7 @@ struct MutexOptions {
 };
 
 // A fair lock that all machines share: the first to ask is the first to get it.
+// basic_mutex.h documents acquire(), try_acquire(), lock() and the other calls that take it.
 // Its algorithm is in the source file recipes/session/turn/turn_machine.cc.
 //
 // Promises: two handles of one name are never both valid(), provided that clocks drift by less than
@@ -68,10 +61,10 @@ struct MutexOptions {
 // shared_mutex.h has readers beside writers, multi_mutex.h several locks at once, detached_lock.h a
 // lock that outlasts the process, and lock_list.h all locks of a store.
 //
-// Not recursive. If a thread has taken a lock with lock() or a try_lock call, and then waits for it
-// without a deadline, the wait fails with refused and the reason would_deadlock. That also holds
-// through another Mutex, a SharedMutex or a MultiMutex. But a thread that has a Lock from acquire()
-// waits for itself, because that Lock may have moved to another thread.
+// Not recursive; recursive_mutex.h is. If a thread has taken a lock with lock() or a try_lock call,
+// and then waits for it without a deadline, the wait fails with refused and the reason
+// would_deadlock. That also holds through any other mutex of that name. But a thread that has a
+// Lock from acquire() waits for itself, because that Lock may have moved to another thread.
 //
 // Threads may share a Mutex; each acquire is a contender of its own. Lifetime: the Session should
 // outlive the Mutex; see session.h.
@@ -81,67 +74,12 @@ struct MutexOptions {
 //   if (!lock) return lock.error();
 //   auto done = lock->txn().then(Put{.key = "deployed", .value = "7"}).commit_and_release();
 //   if (!done) return done.error();  // not_held: somebody else's turn, and nothing was written
-class Mutex {
+class Mutex : public locks::Lockable<Lock> {
  public:
   // If the name is empty or begins with "+", every acquire fails with invalid_argument.
   Mutex(Session& session, std::string name, MutexOptions options = {});
   // For Conclave's own use: a lock among the keys of another recipe, which begin with "+".
   static Mutex of_recipe(Session& session, std::string name, MutexOptions options = {});
-  Mutex(const Mutex&) = delete;
-  Mutex& operator=(const Mutex&) = delete;
-
-  const std::string& name() const CONCLAVE_LIFETIME_BOUND { return name_; }
-
-  // Blocks until we hold the lock. During a store outage it keeps waiting for as long as the
-  // session lives. After an error nothing is held and no key is left. Errors: cancelled: `stop` was
-  // requested. session_lost: the session ended first. not_held: an operator deleted our key while
-  // we waited. timed_out: the deadline passed. unavailable: a time-out of a second or more passed
-  // without a response. permission_denied, resource_exhausted, refused: the store's error. However
-  // near the deadline is, the store has a second to grant a free lock. If it does not answer, the
-  // call takes up to half a second more, also after a stop, because it tries to remove its key. On
-  // a lasting session (session.h), the wait goes on after the loss of its session or its key.
-  Result<Lock> acquire(std::stop_token stop = {});
-  Result<Lock> acquire(const AcquireOptions& options);
-  // The same with a handler instead of a waiting thread; see session/handler.h.
-  void async_acquire(AsyncOptions options, Handler<Lock> done);
-
-  // Like acquire(), but returns would_block at once, without creating a key, if the lock has a
-  // holder or a waiter. Costs one round trip, and waits up to 5 s for the response.
-  Result<Lock> try_acquire();
-  // Like acquire() with a deadline. If the deadline has already passed, it acts as try_acquire().
-  // For a time of another clock, such as steady_clock, use try_acquire_for(Timeout::until(time)).
-  Result<Lock> try_acquire_until(Instant deadline, std::stop_token stop = {});
-  Result<Lock> try_acquire_for(Timeout timeout, std::stop_token stop = {});
-
-  // For std::lock_guard and std::unique_lock (std TimedLockable). lock() throws Failure where
-  // acquire() would return an error; the try_ calls do so too, but return false for would_block and
-  // timed_out.
-  //
-  // To take several locks, use MultiMutex (multi_mutex.h) and not std::scoped_lock or std::lock().
-  // Those give the first lock back whenever somebody is queued for the second, so they can starve.
-  void lock();
-  bool try_lock();
-  template <class Rep, class Period>
-  bool try_lock_for(const std::chrono::duration<Rep, Period>& timeout) {
-    return lock_for(timeout);
-  }
-  template <class Clock, class Length>
-  bool try_lock_until(const std::chrono::time_point<Clock, Length>& deadline) {
-    return lock_for(Timeout::until(deadline));
-  }
-  // Waits a second at most. If the store has not answered by then, the session goes on removing the
-  // key.
-  void unlock() noexcept;
-
-  // These concern the lock that this thread has taken with lock() or a try_lock call. On any other
-  // thread, and in a callback of lost(), the first three concern the oldest such lock that is not
-  // unlocked, and the guard fails. So give a helper thread a copy of the fence or the guard.
-  // Without any lock, the fence is 0, valid() is false, and lost() has fired.
-  Fence fence() const;
-  bool valid() const;
-  std::stop_token lost() const;
-  Guard guard() const;
-  GuardedTxn txn() const;
 
   // Holder and waiters, from one read at one revision. `store` may be a Client. Errors: those of a
   // read.
@@ -156,20 +94,6 @@ class Mutex {
 
  private:
   Mutex(Session& session, std::string name, MutexOptions options, bool is_of_recipe);
-  session::TurnConfig turn_config() const;
-  bool is_locked_here() const;
-  bool lock_for(Timeout timeout);
-  void hold(Lock lock);
-
-  std::shared_ptr<session::SessionSource> session_;
-  std::string name_;
-  MutexOptions options_;
-  bool is_of_recipe_;
-
-  mutable std::mutex mutex_;
-  // Keyed by the thread that called lock(). Two threads can have entries: one whose lock an
-  // operator has broken, and the next holder.
-  std::map<std::thread::id, Lock> held_;  // under mutex_
 };
 
 }  // namespace conclave

@@ -1,12 +1,10 @@
 #pragma once
 
 #include <chrono>
-#include <map>
+#include <concepts>
 #include <memory>
-#include <mutex>
 #include <stop_token>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "conclave/base/clock.h"
@@ -54,7 +52,7 @@ class [[nodiscard]] ReadWriteLock : private Holding {
   Result<void> release(Timeout timeout = std::chrono::seconds(5)) { return give_back(timeout); }
 
  private:
-  friend class SharedMutex;
+  friend class locks::Acquirable<ReadWriteLock>;
   ReadWriteLock(std::shared_ptr<session::Claim> turn, bool shared)
       : Holding(std::move(turn)), shared_(shared) {}
 
@@ -66,7 +64,8 @@ class [[nodiscard]] ReadWriteLock : private Holding {
 // SharedMutex gives the same guarantees as Mutex (mutex.h), and uses the same queue. A Mutex of the
 // same name counts as a writer, as do etcdctl, Go's concurrency package, v3lock and earlier
 // releases of this library. The lock is fair, so nobody starves: a reader waits for all earlier
-// writers, and a writer waits for all earlier readers and writers.
+// writers, and a writer waits for all earlier readers and writers. acquire(), lock() and the other
+// calls of basic_mutex.h take the lock as a writer.
 //
 // Caveats. A reader that acquires the lock a second time cannot get it if a writer has queued in
 // between. After lock_shared() that is an error, and after acquire_shared() a deadlock; see
@@ -86,74 +85,46 @@ class [[nodiscard]] ReadWriteLock : private Holding {
 //   if (!lock) return lock.error();
 //   migrate(lock->fence());
 //   if (lock->downgrade()) verify();
-class SharedMutex {
+class SharedMutex : public locks::Lockable<ReadWriteLock> {
  public:
   SharedMutex(Session& session, std::string name, MutexOptions options = {});
-  SharedMutex(const SharedMutex&) = delete;
-  SharedMutex& operator=(const SharedMutex&) = delete;
-
-  const std::string& name() const CONCLAVE_LIFETIME_BOUND { return name_; }
-
-  // These acquire the lock as a writer. They work like the methods of Mutex.
-  Result<ReadWriteLock> acquire(std::stop_token stop = {});
-  Result<ReadWriteLock> acquire(const AcquireOptions& options);
-  Result<ReadWriteLock> try_acquire();
-  void async_acquire(AsyncOptions options, Handler<ReadWriteLock> done);
 
   // These acquire the lock as a reader. try_acquire_shared() returns would_block if a writer holds
   // or waits for the lock.
-  Result<ReadWriteLock> acquire_shared(std::stop_token stop = {});
-  Result<ReadWriteLock> acquire_shared(const AcquireOptions& options);
-  Result<ReadWriteLock> try_acquire_shared();
-  void async_acquire_shared(AsyncOptions options, Handler<ReadWriteLock> done);
+  Result<ReadWriteLock> acquire_shared(const AcquireOptions& options = {}) {
+    return readers_.acquire(options);
+  }
+  Result<ReadWriteLock> acquire_shared(const std::convertible_to<std::stop_token> auto& stop) {
+    return readers_.acquire(stop);
+  }
+  Result<ReadWriteLock> try_acquire_shared() { return readers_.try_acquire(); }
+  Result<ReadWriteLock> try_acquire_shared_until(Instant deadline, std::stop_token stop = {}) {
+    return readers_.try_acquire_until(deadline, std::move(stop));
+  }
+  Result<ReadWriteLock> try_acquire_shared_for(Timeout timeout, std::stop_token stop = {}) {
+    return readers_.try_acquire_for(timeout, std::move(stop));
+  }
+  void async_acquire_shared(AsyncOptions options, Handler<ReadWriteLock> done) {
+    readers_.async_acquire(std::move(options), std::move(done));
+  }
 
-  // The methods that std::unique_lock and std::shared_lock call. On an error they throw Failure.
-  void lock();
-  bool try_lock() { return lock_for(false, Duration(0)); }
-  template <class Rep, class Period>
-  bool try_lock_for(const std::chrono::duration<Rep, Period>& timeout) {
-    return lock_for(false, timeout);
-  }
-  template <class Clock, class Length>
-  bool try_lock_until(const std::chrono::time_point<Clock, Length>& deadline) {
-    return lock_for(false, Timeout::until(deadline));
-  }
-  void unlock() noexcept;
-
-  void lock_shared();
-  bool try_lock_shared() { return lock_for(true, Duration(0)); }
-  template <class Rep, class Period>
-  bool try_lock_shared_for(const std::chrono::duration<Rep, Period>& timeout) {
-    return lock_for(true, timeout);
-  }
+  // The methods that std::shared_lock calls. On an error they throw Failure.
+  void lock_shared() { hold(acquire_shared().value()); }
+  bool try_lock_shared() { return hold(try_acquire_shared()); }
+  bool try_lock_shared_for(Timeout timeout) { return hold(try_acquire_shared_for(timeout)); }
   template <class Clock, class Length>
   bool try_lock_shared_until(const std::chrono::time_point<Clock, Length>& deadline) {
-    return lock_for(true, Timeout::until(deadline));
+    return try_lock_shared_for(Timeout::until(deadline));
   }
   void unlock_shared() noexcept { unlock(); }
-
-  // These work like Mutex's fence(), valid() and lost(). Any thread may call them at any time.
-  Fence fence() const;
-  bool valid() const;
-  std::stop_token lost() const;
 
   // Returns the handle of the lock that this thread took with lock(), lock_shared() or a try_lock
   // call. Use it for fence(), txn() or downgrade(). Either unlock method releases the lock, even
   // after a downgrade. Aborts the process if this thread holds no such lock.
-  ReadWriteLock& held() CONCLAVE_LIFETIME_BOUND;
+  ReadWriteLock& held() CONCLAVE_LIFETIME_BOUND { return Lockable::held(); }
 
  private:
-  Result<ReadWriteLock> take(bool shared, const AcquireOptions* options);
-  void take_async(bool shared, AsyncOptions options, Handler<ReadWriteLock> done);
-  bool lock_for(bool shared, Timeout timeout);
-  void hold(ReadWriteLock lock);
-
-  std::shared_ptr<session::SessionSource> session_;
-  std::string name_;
-  MutexOptions options_;
-
-  mutable std::mutex mutex_;
-  std::multimap<std::thread::id, ReadWriteLock> held_;  // guarded by mutex_
+  locks::Acquirable<ReadWriteLock> readers_;
 };
 
 }  // namespace conclave

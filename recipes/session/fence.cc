@@ -6,6 +6,7 @@
 
 #include "conclave/machine/own_thread.h"
 #include "conclave/session/await.h"
+#include "conclave/session/own_hold.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/session/turn/claim_machine.h"
@@ -173,6 +174,7 @@ void GuardedTxn::async_commit(AsyncOptions options, Handler<TxnResult> done) con
 
 Result<TxnResult> GuardedTxn::commit_and_release(Timeout timeout) const {
   if (!claim_ || !claim_->allows_last_commit()) return nothing_to_release();
+  if (level_ && level_->leave()) return commit(timeout);
   const Instant deadline = timeout.deadline_from(store_->executor().now());
   if (machine::is_own_thread(store_->executor())) {
     async_commit_and_release({.deadline = deadline}, [](const Result<TxnResult>&) {});
@@ -188,6 +190,7 @@ Result<TxnResult> GuardedTxn::commit_and_release(Timeout timeout) const {
 }
 
 void GuardedTxn::async_commit_and_release(AsyncOptions options, Handler<TxnResult> done) const {
+  if (level_ && level_->leave()) return async_commit(std::move(options), std::move(done));
   Executor& executor = store_->executor();
   const Instant deadline = options.deadline.value_or(executor.now() + std::chrono::seconds(5));
   const auto claim = claim_ && claim_->allows_last_commit() ? claim_ : nullptr;

@@ -22,7 +22,8 @@ class Store;
 class Task;
 namespace session {
 class Claim;
-}
+class Level;
+}  // namespace session
 
 // A number that grows with each new holder of a name: the store's revision at which the holder's
 // key was created. Send it along with each write to a resource of your own, which must remember the
@@ -136,6 +137,7 @@ class GuardedTxn {
   std::vector<Guard> others_;
   Txn inner_;
   std::shared_ptr<session::Claim> claim_;  // null unless it comes from a handle's txn()
+  std::shared_ptr<session::Level> level_;  // null unless it comes from a recursive lock
   std::shared_ptr<Order> order_;           // null unless it comes from a shard's txn()
 };
 

@@ -3,32 +3,53 @@
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/machine/own_thread.h"
+#include "conclave/session/own_hold.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/session/turn/claim_wait.h"
+#include "conclave/store/async_call.h"
 
 namespace conclave {
 
-Holding::Holding(std::shared_ptr<session::Claim> claim) : claim_(std::move(claim)) {}
+Holding::Holding(std::shared_ptr<session::Claim> claim, std::shared_ptr<session::Level> level)
+    : claim_(std::move(claim)), level_(std::move(level)) {}
 Holding::Holding(Holding&&) noexcept = default;
 
 Holding& Holding::operator=(Holding&& other) noexcept {
   if (this != &other) {
-    session::release_quietly(claim_);
+    if (!leave_nested()) session::release_quietly(claim_);
     claim_ = std::move(other.claim_);
+    level_ = std::move(other.level_);
   }
   return *this;
 }
 
 Holding::~Holding() {
-  session::release_quietly(claim_);
+  if (!leave_nested()) session::release_quietly(claim_);
+}
+
+std::optional<Result<void>> Holding::leave_nested() {
+  if (!level_) return std::nullopt;
+  const std::optional<Error> loss = level_->has_left() ? std::nullopt : why_lost();
+  if (!level_->leave()) return std::nullopt;
+  return loss ? *loss : Result<void>();
 }
 
 Result<void> Holding::give_back(Timeout timeout) {
   if (!claim_) return {};
+  if (std::optional<Result<void>> left = leave_nested()) return *std::move(left);
   return session::release(claim_, timeout.length());
 }
 
 void Holding::async_release(Handler<void> done) {
+  if (const std::optional<Result<void>> left = leave_nested()) {
+    const auto report = [claim = claim_, result = *left](const Handler<void>& finish) {
+      machine::mark_own_thread(claim->executor());
+      finish(result);
+    };
+    return call_with_handler<void>(claim_->executor(), {}, Errc::cancelled, report,
+                                   std::move(done));
+  }
   session::async_release(claim_, std::chrono::seconds(5), std::move(done));
 }
 
@@ -52,10 +73,10 @@ const std::string& Holding::key() const {
 }
 
 bool Holding::valid() const {
-  return claim_ && claim_->valid();
+  return claim_ && claim_->valid() && !(level_ && level_->has_left());
 }
 Instant Holding::valid_until() const {
-  return claim_ ? claim_->valid_until() : Instant::min();
+  return claim_ && !(level_ && level_->has_left()) ? claim_->valid_until() : Instant::min();
 }
 std::stop_token Holding::lost() const {
   return claim_ ? claim_->lost() : std::stop_token{};
@@ -97,6 +118,7 @@ GuardedTxn Holding::txn() const {
 
 GuardedTxn Holding::attach(GuardedTxn txn) const {
   txn.claim_ = claim_;
+  txn.level_ = level_;
   return txn;
 }
 

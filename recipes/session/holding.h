@@ -19,7 +19,8 @@ namespace conclave {
 
 namespace session {
 class Claim;
-}
+class Level;
+}  // namespace session
 
 // The base of Lock (lock/mutex.h) and Leadership (election/election.h). It holds a name until the
 // user releases it, somebody deletes its key, or the session ends. Move-only. The destructor
@@ -79,7 +80,8 @@ class Holding {
   void async_release(Handler<void> done);
 
  protected:
-  explicit Holding(std::shared_ptr<session::Claim> claim);
+  explicit Holding(std::shared_ptr<session::Claim> claim,
+                   std::shared_ptr<session::Level> level = nullptr);
   Holding(Holding&&) noexcept;
   Holding& operator=(Holding&&) noexcept;
   ~Holding();
@@ -99,7 +101,11 @@ class Holding {
   Store& store() const;
 
  private:
+  // Ends this handle's level of a recursive lock, and returns the result if other levels remain.
+  std::optional<Result<void>> leave_nested();
+
   std::shared_ptr<session::Claim> claim_;
+  std::shared_ptr<session::Level> level_;  // null unless the lock is recursive
 };
 
 }  // namespace conclave

@@ -1,5 +1,10 @@
 #pragma once
 
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -12,6 +17,8 @@
 
 // Nobody waits for ever for a hold of their own.
 namespace conclave::session {
+
+class SessionSource;
 
 // Returns `acquire(options)`, where `options` are AcquireOptions or PermitOptions. If the wait has
 // no deadline, `refusal_of(status)` sees each of its reports. It returns an error if the caller is
@@ -38,11 +45,44 @@ std::invoke_result_t<Acquire, const Options&> acquire_unless_own(Options options
   return acquired;
 }
 
-// The locks that this thread has taken with the calls of std, such as Mutex::lock(). Only this
-// thread can unlock them. A Lock is not among them, because it may have moved to another thread.
-void note_thread_hold(Guard held);
-void forget_thread_hold(const std::string& key, Fence fence);
+// The locks that this thread has taken with the calls of std, such as Mutex::lock(), or through a
+// RecursiveMutex. Any other Lock is not among them, because it may have moved to another thread.
+void note_thread_hold(const std::string& name, Guard held);
+void forget_thread_hold(const std::string& name, const Guard& held);
 std::vector<Guard> thread_holds_of(const std::vector<std::string>& names);
+
+struct ThreadHold {
+  Guard guard;
+  // The other fields are set only for a recursive lock.
+  std::shared_ptr<SessionSource> source{};
+  std::shared_ptr<Claim> claim{};
+  std::int64_t levels = 0;
+};
+// Keyed by the thread's number and the lock's name.
+using ThreadHoldMap = std::multimap<std::pair<std::uint64_t, std::string>, ThreadHold>;
+
+// One acquisition of a recursive lock. Any thread may call the methods.
+class Level {
+ public:
+  // Adds a level to this thread's hold of `name`. If it has none, `queue_up` takes the lock.
+  static Result<std::shared_ptr<Level>> enter(
+      const std::shared_ptr<SessionSource>& source, const std::string& name,
+      const std::function<Result<std::shared_ptr<Claim>>()>& queue_up);
+  // Call enter() instead. The constructor is public only for std::make_shared.
+  explicit Level(ThreadHoldMap::iterator hold);
+
+  const std::shared_ptr<Claim>& claim() const { return claim_; }
+  // Returns true if other levels remain. Otherwise the caller has to release the claim. A further
+  // call only returns the same.
+  bool leave();
+  bool has_left() const { return has_left_; }
+
+ private:
+  const ThreadHoldMap::iterator hold_;
+  const std::shared_ptr<Claim> claim_;
+  std::atomic<bool> has_left_ = false;
+  bool was_last_ = false;
+};
 
 Error own_lock_error(const std::string& name);
 
