@@ -8,6 +8,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -21,6 +22,11 @@ namespace conclave {
 
 class TxnBuilder;
 class Watcher;
+
+// What a Client accepts as a key or a value.
+template <class T>
+concept StringLike =
+    std::convertible_to<T, std::string> || std::convertible_to<T, std::string_view>;
 
 struct ClientOptions {
   // "host:port", "http://host:port", "https://host:port", or "unix:path" and "unix://path" for a
@@ -76,12 +82,6 @@ struct ClientOptions {
   // Accepts a `key_namespace` that ends in a letter or a digit. No separator is added, so "team-a"
   // then also contains the keys of "team-ab".
   bool bare_namespace = false;
-};
-
-struct CallOptions {
-  // None: ClientOptions::request_timeout. milliseconds::max(): no limit.
-  std::optional<std::chrono::milliseconds> timeout{};
-  std::stop_token stop{};
 };
 
 // A client of any etcd v3 cluster.
@@ -140,14 +140,20 @@ class Client {
   ~Client();
 
   Result<GetResult> get(Get get, const CallOptions& options = {});
-  template <std::convertible_to<std::string> Key>
+  template <StringLike Key>
   Result<GetResult> get(Key&& key, const CallOptions& options = {}) {
     return get(Get{.key = std::string(std::forward<Key>(key))}, options);
   }
   Result<PutResult> put(Put put, const CallOptions& options = {});
   Result<PutResult> put(std::string key, std::string value, const CallOptions& options = {});
+  template <StringLike Key, StringLike Value>
+  Result<PutResult> put(Key&& key, Value&& value, const CallOptions& options = {}) {
+    return put(Put{.key = std::string(std::forward<Key>(key)),
+                   .value = std::string(std::forward<Value>(value))},
+               options);
+  }
   Result<DeleteResult> erase(Delete erase, const CallOptions& options = {});
-  template <std::convertible_to<std::string> Key>
+  template <StringLike Key>
   Result<DeleteResult> erase(Key&& key, const CallOptions& options = {}) {
     return erase(Delete{.key = std::string(std::forward<Key>(key))}, options);
   }
@@ -227,7 +233,7 @@ class Client {
 //     }
 //     for (const Event& event : notice->events) apply(event);
 //   }
-class Watcher {
+class [[nodiscard]] Watcher {
  public:
   Watcher(Watcher&& other) noexcept;
   Watcher& operator=(Watcher&& other) noexcept;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -95,7 +96,7 @@ struct LeaderChange {
 //
 // Lifetime: the Client should outlive it. Threads: one at a time; do not destroy it while another
 // thread uses it.
-class Observer {
+class [[nodiscard]] Observer {
  public:
   Observer(Observer&&) noexcept;
   Observer& operator=(Observer&&) noexcept;
@@ -117,6 +118,9 @@ class Observer {
 };
 
 // One leader at a time among those who campaign under a name; the others wait in line.
+//
+// There are two ways to lead. campaign() waits for one term, as below. A service that should lead
+// whenever it can uses a Candidate (failover/candidate.h), which campaigns again after each term.
 //
 // Promises: those of Mutex (lock/mutex.h), since the queue is the same. A candidate's key holds its
 // value and nothing else, so `etcdctl elect --listen`, Go's concurrency.Election and v3election see
@@ -187,6 +191,10 @@ class Election {
   // campaign(), or returns permission_denied if `priority` or `preempt` is set. To campaign again
   // after each term, use Candidate (failover/candidate.h).
   Result<Leadership> stand(std::string value, const StandOptions& options = {});
+  Result<Leadership> stand(std::string value,
+                           const std::convertible_to<std::stop_token> auto& stop) {
+    return stand(std::move(value), {.wait = {.stop = stop}});
+  }
 
   // As list(), with hosts, priorities and the candidates that are not campaigning. If the user may
   // not read "+elect/<name>/", `takes_part` is false for every candidate.

@@ -95,6 +95,7 @@ struct CandidateOptions {
 
 // Campaigns in an election, and campaigns again after each lost session, outage or hand-over.
 // It runs your function while this process leads, or promotes and demotes a service by callbacks.
+// To lead for a single term, use Election::campaign() instead.
 //
 // Caveats:
 // - If the leader cannot reach the cluster, `over` fires and on_demote is called. This happens a

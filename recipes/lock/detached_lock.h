@@ -1,6 +1,8 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
+#include <stop_token>
 #include <string>
 #include <vector>
 
@@ -54,6 +56,11 @@ struct [[nodiscard]] DetachedLock {
   static Result<DetachedLock> acquire(Session& session, const std::string& name,
                                       const DetachOptions& options,
                                       const AcquireOptions& wait = {});
+  static Result<DetachedLock> acquire(Session& session, const std::string& name,
+                                      const DetachOptions& options,
+                                      const std::convertible_to<std::stop_token> auto& stop) {
+    return acquire(session, name, options, {.stop = stop});
+  }
   static Result<DetachedLock> try_acquire(Session& session, const std::string& name,
                                           const DetachOptions& options);
 

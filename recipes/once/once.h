@@ -1,6 +1,7 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -137,6 +138,9 @@ class Once {
   // those of Mutex::acquire() except not_held; invalid_argument if the session is a lasting one;
   // would_block if it is still unknown after those 5 s whether the holder is alive.
   Result<TickAnswer> begin(const AcquireOptions& wait = {});
+  Result<TickAnswer> begin(const std::convertible_to<std::stop_token> auto& stop) {
+    return begin({.stop = stop});
+  }
 
   // invalid_argument, with the field's name.
   static Result<void> check(const std::string& name, const OnceOptions& options);

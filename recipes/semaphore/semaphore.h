@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <concepts>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -22,13 +23,23 @@
 
 namespace conclave {
 
+// A std::optional<SemaphoreLimit> that also accepts a plain number, as in `.initial_limit = 3`.
+struct OptionalLimit : std::optional<SemaphoreLimit> {
+  using optional::optional;
+  // NOLINTBEGIN: implicit on purpose
+  OptionalLimit(const std::same_as<optional> auto& limit) : optional(limit) {}
+  OptionalLimit(std::integral auto total)
+      : optional(SemaphoreLimit{.total = {static_cast<std::int64_t>(total)}}) {}
+  // NOLINTEND
+};
+
 struct SemaphoreOptions {
   // nullopt: use the stored limit. The first contender that specifies a limit stores it. After that
   // only set_limit() changes it, and acquire() rejects a different one.
-  std::optional<SemaphoreLimit> limit{};
+  OptionalLimit limit{};
   std::string label{};  // says what the permits are held for; status() shows it
   // Instead of `limit`: it applies only if there is no limit yet, so set_limit() breaks no caller.
-  std::optional<SemaphoreLimit> initial_limit{};
+  OptionalLimit initial_limit{};
   // Does not store the limit, so the semaphore is gone when nobody holds or waits, also after a
   // crash. Use it for names that come and go, such as one for each order. Every contender must
   // then name the limit. A limit that an operator or another contender has stored stays. It cannot
@@ -119,6 +130,9 @@ class Semaphore {
   // the stored one; not_found: nobody has set a limit yet; refused: the id's permit is pinned to
   // another machine. A contender that stands in the queue waits for a store that is full.
   Result<Permit> acquire(const PermitOptions& options = {});
+  Result<Permit> acquire(const std::convertible_to<std::stop_token> auto& stop) {
+    return acquire({.stop = stop});
+  }
   // The same, but would_block if there is no room for this permit after those who wait. It never
   // waits for a release. Simultaneous tries are admitted one after the other, within 5 s.
   Result<Permit> try_acquire(PermitOptions options = {});
@@ -137,6 +151,9 @@ class Semaphore {
   static Result<SemaphoreState> status(Store& store, const std::string& name);
   // Makes the semaphore if there is none. Holders keep their permits.
   static Result<void> set_limit(Store& store, const std::string& name, const SemaphoreLimit& limit);
+  static Result<void> set_limit(Store& store, const std::string& name, std::integral auto total) {
+    return set_limit(store, name, OptionalLimit(total).value());
+  }
   // Lets nobody in until unfreeze(), which also clears the failures counted so far. If failures
   // have frozen the semaphore already, `reason` is added to theirs.
   static Result<void> freeze(Store& store, const std::string& name, const std::string& reason);

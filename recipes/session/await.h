@@ -54,7 +54,8 @@ T await_inline(Store& store, Begin begin, const WaitLimit& limit) {
 // Like await_inline(), for a task that gives something back. That task runs however late it is, so
 // giving up means unknown_outcome.
 template <class T = void, class Begin>
-Result<T> await_giving_back(Store& store, Begin begin, Instant deadline, Duration slack) {
+Result<T> await_giving_back(Store& store, Begin begin, Instant deadline, Duration slack,
+                            const std::stop_token& stop = {}) {
   Executor& executor = store.executor();
   if (!executor.runs_here()) return forked_child_error();
   const auto reply = std::make_shared<Reply<Result<T>>>(executor);
@@ -62,7 +63,8 @@ Result<T> await_giving_back(Store& store, Begin begin, Instant deadline, Duratio
   caller_runs::run_or_post(store, [reply, begin = std::move(begin)]() mutable {
     begin([reply](Result<T> result) { reply->set(std::move(result)); });
   });
-  return reply->wait(executor, {.deadline = deadline, .is_write = true, .slack = slack});
+  return reply->wait(executor,
+                     {.deadline = deadline, .stop = stop, .is_write = true, .slack = slack});
 }
 
 }  // namespace conclave::session

@@ -21,7 +21,8 @@ namespace {
 
 Error nothing_to_release() {
   return {Errc::invalid_argument,
-          "commit_and_release() needs the txn() of a lock or a leadership; use commit()"};
+          "commit_and_release() works only for a lock, or for a term from an Election, and not for "
+          "a Candidate's term, a permit, a shard or a task; use commit()"};
 }
 
 void raise_to(std::atomic<std::int64_t>& revision, std::int64_t least) {
@@ -115,17 +116,17 @@ class GuardedTxn::Commit {
   bool rewrites_key_ = false;
 };
 
-GuardedTxn& GuardedTxn::when(Compare compare) {
+GuardedTxn& GuardedTxn::when(Compare compare) & {
   inner_.compares.push_back(std::move(compare));
   return *this;
 }
 
-GuardedTxn& GuardedTxn::then(Op operation) {
+GuardedTxn& GuardedTxn::then(Op operation) & {
   inner_.success.push_back(std::move(operation));
   return *this;
 }
 
-GuardedTxn& GuardedTxn::otherwise(Op operation) {
+GuardedTxn& GuardedTxn::otherwise(Op operation) & {
   inner_.failure.push_back(std::move(operation));
   return *this;
 }
@@ -172,7 +173,17 @@ void GuardedTxn::async_commit(AsyncOptions options, Handler<TxnResult> done) con
   Commit::send(std::make_shared<Commit>(*this), options.stop, deadline, std::move(done));
 }
 
+Result<TxnResult> GuardedTxn::commit_with(const CallOptions& options, bool releases) const {
+  const Timeout timeout = options.timeout.value_or(std::chrono::seconds(5));
+  const session::ScopedCallLimit limit(std::nullopt, options.stop);
+  return releases ? commit_last(timeout, options.stop) : commit(timeout);
+}
+
 Result<TxnResult> GuardedTxn::commit_and_release(Timeout timeout) const {
+  return commit_last(timeout, {});
+}
+
+Result<TxnResult> GuardedTxn::commit_last(Timeout timeout, const std::stop_token& stop) const {
   if (!claim_ || !claim_->allows_last_commit()) return nothing_to_release();
   if (level_ && level_->leave()) return commit(timeout);
   const Instant deadline = timeout.deadline_from(store_->executor().now());
@@ -186,7 +197,7 @@ Result<TxnResult> GuardedTxn::commit_and_release(Timeout timeout) const {
     claim->commit_and_release(std::move(txn), deadline, std::move(finish));
   };
   return read(session::await_giving_back<TxnResult>(*store_, std::move(start), deadline,
-                                                    Patience::kUsualSlack));
+                                                    Patience::kUsualSlack, stop));
 }
 
 void GuardedTxn::async_commit_and_release(AsyncOptions options, Handler<TxnResult> done) const {

@@ -4,6 +4,7 @@
 #include <compare>
 #include <cstdint>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <utility>
 #include <vector>
@@ -41,7 +42,7 @@ struct Fence {
 //   Txn txn;
 //   txn.compares.push_back(lock->guard().compare());
 //   txn.success.push_back(Put{.key = "deployed", .value = "done"});
-class Guard {
+class [[nodiscard]] Guard {
  public:
   Guard() = default;
   Guard(std::string key, Fence fence) : key_(std::move(key)), fence_(fence) {}
@@ -73,16 +74,26 @@ class Guard {
 //       lock->txn().then(Put{.key = "deployed", .value = "done"}).commit();
 //
 // Not thread-safe; it may be committed once. The store must outlive it.
-class GuardedTxn {
+class [[nodiscard]] GuardedTxn {
  public:
   GuardedTxn(Store& store, Guard guard) : store_(&store), guard_(std::move(guard)) {}
   // For a holder of several names: all guards have to hold.
   GuardedTxn(Store& store, Guard guard, std::vector<Guard> others)
       : store_(&store), guard_(std::move(guard)), others_(std::move(others)) {}
 
-  GuardedTxn& when(Compare compare) CONCLAVE_LIFETIME_BOUND;
-  GuardedTxn& then(Op operation) CONCLAVE_LIFETIME_BOUND;
-  GuardedTxn& otherwise(Op operation) CONCLAVE_LIFETIME_BOUND;
+  GuardedTxn& when(Compare compare) & CONCLAVE_LIFETIME_BOUND;
+  GuardedTxn& then(Op operation) & CONCLAVE_LIFETIME_BOUND;
+  GuardedTxn& otherwise(Op operation) & CONCLAVE_LIFETIME_BOUND;
+  // The same for a temporary, so that the compiler warns of a chain that lacks its commit().
+  [[nodiscard]] GuardedTxn&& when(Compare compare) && CONCLAVE_LIFETIME_BOUND {
+    return std::move(when(std::move(compare)));
+  }
+  [[nodiscard]] GuardedTxn&& then(Op operation) && CONCLAVE_LIFETIME_BOUND {
+    return std::move(then(std::move(operation)));
+  }
+  [[nodiscard]] GuardedTxn&& otherwise(Op operation) && CONCLAVE_LIFETIME_BOUND {
+    return std::move(otherwise(std::move(operation)));
+  }
 
   // The transaction for the store, if you send it yourself. Give the answer to read().
   Txn build() const;
@@ -96,8 +107,14 @@ class GuardedTxn {
   // It may still be carried out while the name is held, but not after your next write through the
   // txn() of the same lock, leadership, permit, task or shard. Others as in conclave/base/error.h.
   Result<TxnResult> commit(Timeout timeout = std::chrono::seconds(5)) const;
-  // The same with a handler; see handler.h. Without a deadline it waits 5 s. A stop after the
-  // transaction was sent gives unknown_outcome. This object may be destroyed meanwhile.
+  // The same with a Client's options. A stop after the transaction was sent gives unknown_outcome.
+  // It is a template only so that commit({}) is not ambiguous.
+  template <class = void>
+  Result<TxnResult> commit(const CallOptions& options) const {
+    return commit_with(options, /*releases=*/false);
+  }
+  // The same with a handler; see handler.h. Without a deadline it waits 5 s. This object may be
+  // destroyed meanwhile.
   void async_commit(AsyncOptions options, Handler<TxnResult> done) const;
 
   // Commits, and gives the lock or the leadership back in the same transaction. That saves one of a
@@ -111,9 +128,13 @@ class GuardedTxn {
   //
   // Your operations must not write the holder's own key. A term from Election::stand() commits
   // first and then resigns, so that a hand-over works; keep that handle until the result has come.
-  // A transaction of a permit, a shard or a Candidate, or one that you have constructed, fails
-  // with invalid_argument, and neither writes nor releases.
+  // A transaction of a permit, a shard, a task or a Candidate, or one that you have constructed,
+  // fails with invalid_argument, and neither writes nor releases.
   Result<TxnResult> commit_and_release(Timeout timeout = std::chrono::seconds(5)) const;
+  template <class = void>
+  Result<TxnResult> commit_and_release(const CallOptions& options) const {
+    return commit_with(options, /*releases=*/true);
+  }
   // The same with a handler, like async_commit(). The name is released even after a stop, once the
   // transaction has been answered or has reached its deadline.
   void async_commit_and_release(AsyncOptions options, Handler<TxnResult> done) const;
@@ -131,6 +152,9 @@ class GuardedTxn {
     std::atomic<std::int64_t> seen_revision = 0;
     std::atomic<std::int64_t> unanswered_revision = 0;
   };
+
+  Result<TxnResult> commit_with(const CallOptions& options, bool releases) const;
+  Result<TxnResult> commit_last(Timeout timeout, const std::stop_token& stop) const;
 
   Store* store_;
   Guard guard_;

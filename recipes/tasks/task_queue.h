@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -198,6 +199,9 @@ class TaskQueue {
   // add() has not been called on this object or a copy. cancelled; timed_out; unavailable: the
   // deadline passed without an answer from the cluster; permission_denied.
   Result<TaskQueueStatus> wait(const TaskWaitOptions& options = {}) const;
+  Result<TaskQueueStatus> wait(const std::convertible_to<std::stop_token> auto& stop) const {
+    return wait({.stop = stop});
+  }
 
  private:
   Store* store_;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -89,6 +90,9 @@ class TaskWorker {
   // cluster; session_lost (not with a lasting session); not_found: see `until_empty`;
   // permission_denied.
   Result<Task> take(const TakeOptions& options = {});
+  Result<Task> take(const std::convertible_to<std::stop_token> auto& stop) {
+    return take({.stop = stop});
+  }
   // Like take(), but fails with would_block if no task can start now. Blocks for 5 s at most.
   Result<Task> try_take();
   // take() with a handler; see session/handler.h.
