@@ -44,8 +44,8 @@ class std::chrono::time_point<conclave::BootClock, conclave::Duration> {
       : since_epoch_(time.time_since_epoch()) {}
   // Reads both clocks once. The time left is cut to 50 years, so that max() does not overflow.
   template <class Other, class Length>
-    requires(!std::same_as<Other, clock>)
-  time_point(const time_point<Other, Length>& time) {  // NOLINT: implicit on purpose
+  requires(!std::same_as<Other, clock>)
+      time_point(const time_point<Other, Length>& time) {  // NOLINT: implicit on purpose
     using Unbounded = std::chrono::duration<long double, period>;
     const Unbounded most = std::chrono::years(50);
     const Unbounded left = Unbounded(time.time_since_epoch()) - Other::now().time_since_epoch();

@@ -23,7 +23,8 @@ GuardedTxn MultiLock::txn() const {
 
 MultiMutex::MultiMutex(Session& session, std::vector<std::string> names, MultiMutexOptions options)
     : Acquirable(session, {.label = std::move(options.label), .is_shared = options.shared}) {
-  request_.names = names.empty() ? std::move(names) : session::lock_config(names, {}, false).names();
+  request_.names =
+      names.empty() ? std::move(names) : session::lock_config(names, {}, false).names();
 }
 
 }  // namespace conclave

@@ -8,6 +8,7 @@
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/timeout.h"
 #include "conclave/session/await.h"
+#include "conclave/session/kept_keys.h"
 #include "conclave/session/session_core.h"
 #include "conclave/session/session_source.h"
 #include "conclave/session/turn/claim_wait.h"
@@ -67,6 +68,19 @@ Result<SessionState> first_state(const std::shared_ptr<SessionCore>& core) {
 void close_quietly(const std::shared_ptr<SessionCore>& core) {
   const DestructorWait wait(core->executor(), core->close_timeout());
   static_cast<void>(close_blocking(core, wait.timeout()));
+}
+
+Result<void> set_kept_key(const std::shared_ptr<session::SessionSource>& source, std::string key,
+                          std::optional<std::string> value, Timeout timeout) {
+  Executor& executor = source->executor();
+  if (machine::is_own_thread(executor)) return own_thread_error();
+  const Instant deadline = timeout.deadline_from(executor.now());
+  auto set = [source, key = std::move(key), value = std::move(value),
+              deadline](Handler<void> done) mutable {
+    source->kept_keys().set(key, std::move(value), deadline, std::move(done));
+  };
+  return session::await_giving_back(source->latest()->store(), std::move(set), deadline,
+                                    Duration());
 }
 
 }  // namespace
@@ -207,6 +221,14 @@ void Session::async_next_state(SessionState seen, AsyncOptions options,
 
 void Session::async_lost(AsyncOptions options, Handler<void> done) const {
   session::async_wait_for_loss(source_->latest(), std::move(options), std::move(done));
+}
+
+Result<void> Session::keep(std::string key, std::string value, Timeout timeout) {
+  return set_kept_key(source_, std::move(key), std::move(value), timeout);
+}
+
+Result<void> Session::stop_keeping(std::string key, Timeout timeout) {
+  return set_kept_key(source_, std::move(key), std::nullopt, timeout);
 }
 
 void Session::async_close(Handler<void> done) {

@@ -5,10 +5,12 @@
 #include <memory>
 #include <optional>
 #include <stop_token>
+#include <string>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
+#include "conclave/base/timeout.h"
 #include "conclave/session/handler.h"
 #include "conclave/store/types.h"
 
@@ -144,6 +146,17 @@ class Session {
                                   std::optional<Instant> deadline = {}) const;
   // The same with a handler.
   void async_next_state(SessionState seen, AsyncOptions options, Handler<SessionState> done) const;
+
+  // Writes a key that is deleted when the session ends, like an ephemeral node of ZooKeeper. A
+  // lasting handle writes it again on each new lease. Call it again to change the value. The key is
+  // not watched, and each write overwrites it, so choose a key that only this process writes. Do
+  // not put it directly below the name of a lock or an election, where it would count as a holder.
+  //
+  // Errors: unknown_outcome: no answer within `timeout`; the session goes on trying. After
+  // session_lost or a refusal of the store, the value is not kept, and an earlier one still is.
+  Result<void> keep(std::string key, std::string value, Timeout timeout = std::chrono::seconds(5));
+  // Deletes a key of keep(), unless somebody else has written it since. Errors: as of keep().
+  Result<void> stop_keeping(std::string key, Timeout timeout = std::chrono::seconds(5));
 
   // Revokes the lease. Everything that depends on the session ends at once, first in this process,
   // then in the store. Waits close_timeout at most. A second call does nothing and succeeds. Even

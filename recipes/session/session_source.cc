@@ -7,6 +7,7 @@
 #include "conclave/base/os/random_seed.h"
 #include "conclave/machine/own_thread.h"
 #include "conclave/machine/wait_until.h"
+#include "conclave/session/kept_keys.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/store/caller_runs.h"
 #include "conclave/store/patience.h"
@@ -59,6 +60,11 @@ SessionSource::Core SessionSource::stop_reopening() {
     self->wake();
   });
   return latest();
+}
+
+KeptKeys& SessionSource::kept_keys() {
+  if (!kept_keys_) kept_keys_ = std::make_shared<KeptKeys>(latest(), is_lasting());
+  return *kept_keys_;
 }
 
 std::optional<Result<SessionSource::Core>> SessionSource::outcome(const SessionWait& limits) const {
@@ -229,6 +235,7 @@ void SessionSource::on_opened(const Result<void>& opened) {
   // Revoke the old session's lease again, because the first attempt probably failed in an outage.
   // Otherwise the keys on that lease could block other waiters for a whole TTL.
   revoke(former->lease());
+  if (kept_keys_) kept_keys_->move_to(opening_);
   follow(std::exchange(opening_, nullptr));
   wake();
   wake_at(usable_at);

@@ -19,6 +19,8 @@
 
 namespace conclave::session {
 
+class KeptKeys;
+
 // After a session is lost, new acquisitions pause for requeue_delay(), so that former holders have
 // time to stop. This enum selects what a request for a session does during that pause.
 enum class InPause : std::uint8_t {
@@ -62,6 +64,8 @@ class SessionSource final : public SessionMember,
   Core latest() const;
   // Ends all waits for a session. Returns the latest session, which the caller has to close.
   Core stop_reopening();
+  // Use this only in the executor's tasks.
+  KeptKeys& kept_keys();
 
   // Waits for a session, calls the blocking `attempt(session)`, and returns the attempt's Result.
   // `limits` must have the stop token and the deadline that `attempt` uses.
@@ -140,9 +144,10 @@ class SessionSource final : public SessionMember,
 
   const Core first_;
   const std::optional<SessionConfig> reopen_with_;
-  // These three fields are used only on the executor, so they need no mutex.
+  // These four fields are used only on the executor, so they need no mutex.
   Core opening_;
   LastingRefusal refusal_;
+  std::shared_ptr<KeptKeys> kept_keys_;  // null until the first use
   std::shared_ptr<machine::WaitList> async_waits_;
 
   mutable std::mutex mutex_;  // guards the fields below
