@@ -1,5 +1,5 @@
 conclave_room(client
-  SOURCES api_call.cc client.cc convert.cc endpoint.cc raw.cc txn.cc
+  SOURCES api_call.cc client.cc convert.cc endpoint.cc raw.cc
           core/caller.cc core/client_monitor.cc core/cluster_check.cc core/connections.cc core/core.cc core/dialer.cc
           core/endpoint_probe.cc core/endpoints.cc core/failure_text.cc core/key_namespace.cc core/learned_channel.cc core/member_sync.cc
           core/reconnecting_stream.cc core/renewer.cc core/settings_check.cc core/txn_batcher.cc core/verdict.cc core/watch_hub.cc

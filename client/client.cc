@@ -257,10 +257,6 @@ Result<PutResult> Client::put(Put put, const CallOptions& options) {
                                  impl_->bind(&StoreCore::put, std::move(put)));
 }
 
-Result<PutResult> Client::put(std::string key, std::string value, const CallOptions& options) {
-  return put(Put{.key = std::move(key), .value = std::move(value)}, options);
-}
-
 Result<DeleteResult> Client::erase(Delete erase, const CallOptions& options) {
   return impl_->await<DeleteResult>(options, CallKind::write,
                                     impl_->bind(&StoreCore::erase, std::move(erase)));

@@ -16,6 +16,7 @@
 #include "conclave/base/result.h"
 #include "conclave/client/tls_options.h"
 #include "conclave/store/store.h"
+#include "conclave/store/txn_steps.h"
 #include "conclave/store/types.h"
 
 namespace conclave {
@@ -145,8 +146,7 @@ class Client {
     return get(Get{.key = std::string(std::forward<Key>(key))}, options);
   }
   Result<PutResult> put(Put put, const CallOptions& options = {});
-  Result<PutResult> put(std::string key, std::string value, const CallOptions& options = {});
-  template <StringLike Key, StringLike Value>
+  template <StringLike Key = std::string, StringLike Value = std::string>
   Result<PutResult> put(Key&& key, Value&& value, const CallOptions& options = {}) {
     return put(Put{.key = std::string(std::forward<Key>(key)),
                    .value = std::string(std::forward<Value>(value))},

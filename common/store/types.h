@@ -1,9 +1,7 @@
 #pragma once
 
-#include <chrono>
 #include <cstdint>
 #include <optional>
-#include <stop_token>
 #include <string>
 #include <variant>
 #include <vector>
@@ -149,12 +147,6 @@ struct Watch {
   // The highest revision that the watching client has seen. If the store is below it, the store was
   // restored from a backup, and the watch ends as `compacted` (store.h). 0: not known.
   std::int64_t seen_revision = 0;
-};
-
-struct CallOptions {
-  // None: ClientOptions::request_timeout, or 5 s for a GuardedTxn. milliseconds::max(): no limit.
-  std::optional<std::chrono::milliseconds> timeout{};
-  std::stop_token stop{};
 };
 
 }  // namespace conclave

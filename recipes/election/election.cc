@@ -62,12 +62,6 @@ Result<void> Leadership::hand_over(const std::string& successor) {
 Election::Election(Session& session, std::string name)
     : session_(session.source()), name_(std::move(name)) {}
 
-Result<Leadership> Election::campaign(std::string value, std::stop_token stop) {
-  AcquireOptions options;
-  options.stop = std::move(stop);
-  return campaign(std::move(value), options);
-}
-
 Result<Leadership> Election::campaign(std::string value, const AcquireOptions& options) {
   auto turn = session::wait_for_turn(session_, turn_config(std::move(value)), options);
   if (!turn) return turn.error();

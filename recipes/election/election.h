@@ -147,8 +147,11 @@ class Election {
   const std::string& name() const CONCLAVE_LIFETIME_BOUND { return name_; }
 
   // Blocks until we lead. Errors: those of Mutex::acquire(); no key is left after any of them.
-  Result<Leadership> campaign(std::string value, std::stop_token stop = {});
-  Result<Leadership> campaign(std::string value, const AcquireOptions& options);
+  Result<Leadership> campaign(std::string value, const AcquireOptions& options = {});
+  Result<Leadership> campaign(std::string value,
+                              const std::convertible_to<std::stop_token> auto& stop) {
+    return campaign(std::move(value), {.stop = stop});
+  }
   // The same with a handler instead of a waiting thread; see session/handler.h.
   void async_campaign(std::string value, AsyncOptions options, Handler<Leadership> done);
 

@@ -10,8 +10,6 @@
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
 #include "conclave/lock/basic_mutex.h"
-#include "conclave/session/holding.h"
-#include "conclave/session/session.h"
 
 namespace conclave {
 

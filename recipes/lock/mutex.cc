@@ -8,15 +8,11 @@
 namespace conclave {
 
 Mutex::Mutex(Session& session, std::string name, MutexOptions options)
-    : Mutex(session, std::move(name), std::move(options), /*is_of_recipe=*/false) {}
-
-Mutex::Mutex(Session& session, std::string name, MutexOptions options, bool is_of_recipe)
-    : Lockable(session, {.names = {std::move(name)},
-                         .label = std::move(options.label),
-                         .is_of_recipe = is_of_recipe}) {}
+    : Lockable(session, {.names = {std::move(name)}, .label = std::move(options.label)}) {}
 
 Mutex Mutex::of_recipe(Session& session, std::string name, MutexOptions options) {
-  return {session, std::move(name), std::move(options), /*is_of_recipe=*/true};
+  return {{.names = {std::move(name)}, .label = std::move(options.label), .is_of_recipe = true},
+          session};
 }
 
 Result<QueueState> Mutex::list(Store& store, const std::string& name) {

@@ -8,10 +8,6 @@
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
 #include "conclave/lock/basic_mutex.h"
-#include "conclave/session/fence.h"
-#include "conclave/session/holding.h"
-#include "conclave/session/queue.h"
-#include "conclave/session/session.h"
 
 namespace conclave {
 
@@ -93,7 +89,7 @@ class Mutex : public locks::Lockable<Lock> {
                                    const BreakOptions& options = {});
 
  private:
-  Mutex(Session& session, std::string name, MutexOptions options, bool is_of_recipe);
+  Mutex(locks::Request request, Session& session) : Lockable(session, std::move(request)) {}
 };
 
 }  // namespace conclave

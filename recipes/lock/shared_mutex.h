@@ -12,8 +12,6 @@
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
 #include "conclave/lock/mutex.h"
-#include "conclave/session/handler.h"
-#include "conclave/session/holding.h"
 
 namespace conclave {
 

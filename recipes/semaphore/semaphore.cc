@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
-#include "conclave/machine/own_thread.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/permit_machine.h"
 #include "conclave/semaphore/semaphore_calls.h"
+#include "conclave/session/await.h"
 #include "conclave/session/session_source.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim.h"
@@ -270,12 +270,7 @@ void Semaphore::async_acquire_on(const std::shared_ptr<session::SessionCore>& co
   Executor& executor = core->executor();
   if (!executor.runs_here()) return done(forked_child_error());
   Result<PermitConfig> config = semaphore::permit_config(name_, options_, options);
-  if (!config) {
-    return executor.post([done = std::move(done), error = config.error(), &executor] {
-      machine::mark_own_thread(executor);
-      done(error);
-    });
-  }
+  if (!config) return session::post_result(executor, std::move(done), config.error());
   config->limit_has_matched = std::move(has_matched);
   const std::shared_ptr<semaphore::PermitTerms> terms = config->terms;
   if (options.durable && options.locks_id) add_id_lock(core, *config);

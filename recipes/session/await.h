@@ -31,6 +31,16 @@ T await(Executor& executor, Begin begin, const WaitLimit& limit = {}) {
   return reply->wait(executor, limit);
 }
 
+// Gives a result that is known already to a user's handler, under the rules of handler.h.
+template <class T>
+void post_result(Executor& executor, Store::Done<T> done, auto result) {
+  if (!executor.runs_here()) return done(forked_child_error());
+  executor.post([&executor, done = std::move(done), result = std::move(result)] {
+    machine::mark_own_thread(executor);
+    done(result);
+  });
+}
+
 // Calls a method of the store with `args`, and waits for its answer until `deadline`.
 template <class T, class Method, class... Args>
 Result<T> await_call(Store& store, Instant deadline, Method method, Args... args) {

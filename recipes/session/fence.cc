@@ -25,6 +25,11 @@ Error nothing_to_release() {
           "a Candidate's term, a permit, a shard or a task; use commit()"};
 }
 
+Instant deadline_of(const CallOptions& options, Store& store) {
+  const Timeout timeout = options.timeout.value_or(std::chrono::seconds(5));
+  return timeout.deadline_from(store.executor().now());
+}
+
 void raise_to(std::atomic<std::int64_t>& revision, std::int64_t least) {
   for (std::int64_t old = revision; old < least && !revision.compare_exchange_weak(old, least);) {
   }
@@ -111,25 +116,10 @@ class GuardedTxn::Commit {
   }
 
   const GuardedTxn txn_;
-  const bool is_write_ = !is_read_only(txn_.inner_);
+  const bool is_write_ = !is_read_only(txn_.steps_);
   std::int64_t revision_;
   bool rewrites_key_ = false;
 };
-
-GuardedTxn& GuardedTxn::when(Compare compare) & {
-  inner_.compares.push_back(std::move(compare));
-  return *this;
-}
-
-GuardedTxn& GuardedTxn::then(Op operation) & {
-  inner_.success.push_back(std::move(operation));
-  return *this;
-}
-
-GuardedTxn& GuardedTxn::otherwise(Op operation) & {
-  inner_.failure.push_back(std::move(operation));
-  return *this;
-}
 
 Txn GuardedTxn::build() const {
   Txn txn;
@@ -137,7 +127,7 @@ Txn GuardedTxn::build() const {
   for (const Guard& other : others_) txn.compares.push_back(other.compare());
   // The caller's transaction is nested: so a failed guard and a failed condition can be told apart,
   // and neither of its branches runs without the guard.
-  txn.success.emplace_back(inner_);
+  txn.success.emplace_back(steps_);
   return txn;
 }
 
@@ -150,7 +140,7 @@ Result<TxnResult> GuardedTxn::read(Result<TxnResult> answer) const {
   if (answer->results.size() != 1) return session::malformed_answer();
   TxnResult* inner = std::get_if<TxnResult>(&answer->results.front());
   if (inner == nullptr) return session::malformed_answer();
-  if (!inner->succeeded && inner_.failure.empty()) {
+  if (!inner->succeeded && steps_.failure.empty()) {
     return Error{Errc::mismatch, "a condition did not hold; nothing was written"};
   }
   // On the wire, a nested answer has no revision of its own.
@@ -158,8 +148,10 @@ Result<TxnResult> GuardedTxn::read(Result<TxnResult> answer) const {
   return std::move(*inner);
 }
 
-Result<TxnResult> GuardedTxn::commit(Timeout timeout) const {
-  const Instant deadline = timeout.deadline_from(store_->executor().now());
+Result<TxnResult> GuardedTxn::commit(const CallOptions& options) const {
+  std::optional<session::ScopedCallLimit> limit;
+  if (options.stop.stop_possible()) limit.emplace(std::nullopt, options.stop);
+  const Instant deadline = deadline_of(options, *store_);
   for (Commit steps(*this);;) {
     Result<TxnResult> answer =
         session::commit(*store_, steps.next_request(), deadline - store_->executor().now());
@@ -173,20 +165,10 @@ void GuardedTxn::async_commit(AsyncOptions options, Handler<TxnResult> done) con
   Commit::send(std::make_shared<Commit>(*this), options.stop, deadline, std::move(done));
 }
 
-Result<TxnResult> GuardedTxn::commit_with(const CallOptions& options, bool releases) const {
-  const Timeout timeout = options.timeout.value_or(std::chrono::seconds(5));
-  const session::ScopedCallLimit limit(std::nullopt, options.stop);
-  return releases ? commit_last(timeout, options.stop) : commit(timeout);
-}
-
-Result<TxnResult> GuardedTxn::commit_and_release(Timeout timeout) const {
-  return commit_last(timeout, {});
-}
-
-Result<TxnResult> GuardedTxn::commit_last(Timeout timeout, const std::stop_token& stop) const {
+Result<TxnResult> GuardedTxn::commit_and_release(const CallOptions& options) const {
   if (!claim_ || !claim_->allows_last_commit()) return nothing_to_release();
-  if (level_ && level_->leave()) return commit(timeout);
-  const Instant deadline = timeout.deadline_from(store_->executor().now());
+  if (level_ && level_->leave()) return commit(options);
+  const Instant deadline = deadline_of(options, *store_);
   if (machine::is_own_thread(store_->executor())) {
     async_commit_and_release({.deadline = deadline}, [](const Result<TxnResult>&) {});
     return machine::background_error("the commit");
@@ -197,7 +179,7 @@ Result<TxnResult> GuardedTxn::commit_last(Timeout timeout, const std::stop_token
     claim->commit_and_release(std::move(txn), deadline, std::move(finish));
   };
   return read(session::await_giving_back<TxnResult>(*store_, std::move(start), deadline,
-                                                    Patience::kUsualSlack, stop));
+                                                    Patience::kUsualSlack, options.stop));
 }
 
 void GuardedTxn::async_commit_and_release(AsyncOptions options, Handler<TxnResult> done) const {

@@ -2,9 +2,9 @@
 
 #include <atomic>
 #include <compare>
+#include <concepts>
 #include <cstdint>
 #include <memory>
-#include <stop_token>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,7 +14,7 @@
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
 #include "conclave/session/handler.h"
-#include "conclave/store/types.h"
+#include "conclave/store/txn_steps.h"
 
 namespace conclave {
 
@@ -35,6 +35,9 @@ struct Fence {
 
   friend auto operator<=>(const Fence&, const Fence&) = default;
 };
+inline std::string to_text(Fence fence) {
+  return std::to_string(fence.revision);
+}
 
 // The condition that a name is still held: the create revision of the holder's key is unchanged. A
 // Guard is a plain value, and may outlive the handle that it came from.
@@ -74,31 +77,17 @@ class [[nodiscard]] Guard {
 //       lock->txn().then(Put{.key = "deployed", .value = "done"}).commit();
 //
 // Not thread-safe; it may be committed once. The store must outlive it.
-class [[nodiscard]] GuardedTxn {
+class [[nodiscard]] GuardedTxn : public TxnSteps<GuardedTxn> {
  public:
   GuardedTxn(Store& store, Guard guard) : store_(&store), guard_(std::move(guard)) {}
   // For a holder of several names: all guards have to hold.
   GuardedTxn(Store& store, Guard guard, std::vector<Guard> others)
       : store_(&store), guard_(std::move(guard)), others_(std::move(others)) {}
 
-  GuardedTxn& when(Compare compare) & CONCLAVE_LIFETIME_BOUND;
-  GuardedTxn& then(Op operation) & CONCLAVE_LIFETIME_BOUND;
-  GuardedTxn& otherwise(Op operation) & CONCLAVE_LIFETIME_BOUND;
-  // The same for a temporary, so that the compiler warns of a chain that lacks its commit().
-  [[nodiscard]] GuardedTxn&& when(Compare compare) && CONCLAVE_LIFETIME_BOUND {
-    return std::move(when(std::move(compare)));
-  }
-  [[nodiscard]] GuardedTxn&& then(Op operation) && CONCLAVE_LIFETIME_BOUND {
-    return std::move(then(std::move(operation)));
-  }
-  [[nodiscard]] GuardedTxn&& otherwise(Op operation) && CONCLAVE_LIFETIME_BOUND {
-    return std::move(otherwise(std::move(operation)));
-  }
-
   // The transaction for the store, if you send it yourself. Give the answer to read().
   Txn build() const;
 
-  // Sends it and waits, `timeout` at most. The result is that of your own conditions and
+  // Sends it and waits, 5 s by default. The result is that of your own conditions and
   // operations: `succeeded` tells which of your branches was carried out.
   //
   // Errors: not_held: the name is not held any more; nothing was written, and no later transaction
@@ -106,15 +95,12 @@ class [[nodiscard]] GuardedTxn {
   // was written. unavailable: nothing was written. unknown_outcome: it was sent and not answered.
   // It may still be carried out while the name is held, but not after your next write through the
   // txn() of the same lock, leadership, permit, task or shard. Others as in conclave/base/error.h.
-  Result<TxnResult> commit(Timeout timeout = std::chrono::seconds(5)) const;
-  // The same with a Client's options. A stop after the transaction was sent gives unknown_outcome.
-  // It is a template only so that commit({}) is not ambiguous.
-  template <class = void>
-  Result<TxnResult> commit(const CallOptions& options) const {
-    return commit_with(options, /*releases=*/false);
+  Result<TxnResult> commit(const CallOptions& options = {}) const;
+  Result<TxnResult> commit(const std::convertible_to<Timeout> auto& timeout) const {
+    return commit(options_with(timeout));
   }
-  // The same with a handler; see handler.h. Without a deadline it waits 5 s. This object may be
-  // destroyed meanwhile.
+  // The same with a handler; see handler.h. Without a deadline it waits 5 s. A stop after the
+  // transaction was sent gives unknown_outcome. This object may be destroyed meanwhile.
   void async_commit(AsyncOptions options, Handler<TxnResult> done) const;
 
   // Commits, and gives the lock or the leadership back in the same transaction. That saves one of a
@@ -130,10 +116,9 @@ class [[nodiscard]] GuardedTxn {
   // first and then resigns, so that a hand-over works; keep that handle until the result has come.
   // A transaction of a permit, a shard, a task or a Candidate, or one that you have constructed,
   // fails with invalid_argument, and neither writes nor releases.
-  Result<TxnResult> commit_and_release(Timeout timeout = std::chrono::seconds(5)) const;
-  template <class = void>
-  Result<TxnResult> commit_and_release(const CallOptions& options) const {
-    return commit_with(options, /*releases=*/true);
+  Result<TxnResult> commit_and_release(const CallOptions& options = {}) const;
+  Result<TxnResult> commit_and_release(const std::convertible_to<Timeout> auto& timeout) const {
+    return commit_and_release(options_with(timeout));
   }
   // The same with a handler, like async_commit(). The name is released even after a stop, once the
   // transaction has been answered or has reached its deadline.
@@ -153,13 +138,9 @@ class [[nodiscard]] GuardedTxn {
     std::atomic<std::int64_t> unanswered_revision = 0;
   };
 
-  Result<TxnResult> commit_with(const CallOptions& options, bool releases) const;
-  Result<TxnResult> commit_last(Timeout timeout, const std::stop_token& stop) const;
-
   Store* store_;
   Guard guard_;
   std::vector<Guard> others_;
-  Txn inner_;
   std::shared_ptr<session::Claim> claim_;  // null unless it comes from a handle's txn()
   std::shared_ptr<session::Level> level_;  // null unless it comes from a recursive lock
   std::shared_ptr<Order> order_;           // null unless it comes from a shard's txn()

@@ -3,11 +3,10 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/machine/own_thread.h"
+#include "conclave/session/await.h"
 #include "conclave/session/own_hold.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/session/turn/claim_wait.h"
-#include "conclave/store/async_call.h"
 
 namespace conclave {
 
@@ -42,14 +41,8 @@ Result<void> Holding::give_back(Timeout timeout) {
 }
 
 void Holding::async_release(Handler<void> done) {
-  if (const std::optional<Result<void>> left = leave_nested()) {
-    const auto report = [claim = claim_, result = *left](const Handler<void>& finish) {
-      machine::mark_own_thread(claim->executor());
-      finish(result);
-    };
-    return call_with_handler<void>(claim_->executor(), {}, Errc::cancelled, report,
-                                   std::move(done));
-  }
+  if (const std::optional<Result<void>> left = leave_nested())
+    return session::post_result(claim_->executor(), std::move(done), *left);
   session::async_release(claim_, std::chrono::seconds(5), std::move(done));
 }
 

@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-#include "conclave/machine/own_thread.h"
+#include "conclave/session/await.h"
 #include "conclave/session/key_roots.h"
 #include "conclave/session/own_hold.h"
 #include "conclave/session/store_calls.h"
@@ -165,13 +165,8 @@ Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionSource>& so
 void async_wait_for_turn(const std::shared_ptr<SessionSource>& source, TurnConfig config,
                          AsyncOptions options, Handler<std::shared_ptr<Claim>> done) {
   Executor& executor = source->executor();
-  if (const Result<void> good = check_user_names(config); !good) {
-    if (!executor.runs_here()) return done(forked_child_error());
-    return executor.post([&executor, error = good.error(), done = std::move(done)] {
-      machine::mark_own_thread(executor);
-      done(error);
-    });
-  }
+  if (const Result<void> good = check_user_names(config); !good)
+    return post_result(executor, std::move(done), good.error());
   apply_deadline(executor.now(), config, options);
   const SessionWait limits{options.stop, options.deadline, in_pause_for(config.only_if_free)};
   auto attempt = [config = std::move(config), options](const std::shared_ptr<SessionCore>& session,

@@ -1,0 +1,54 @@
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <stop_token>
+#include <utility>
+
+#include "conclave/base/lifetime.h"
+#include "conclave/base/timeout.h"
+#include "conclave/store/types.h"
+
+namespace conclave {
+
+struct CallOptions {
+  // None: ClientOptions::request_timeout, or 5 s for a GuardedTxn. milliseconds::max(): no limit.
+  std::optional<std::chrono::milliseconds> timeout{};
+  std::stop_token stop{};
+};
+
+inline CallOptions options_with(Timeout timeout) {
+  return {.timeout = std::chrono::ceil<std::chrono::milliseconds>(timeout.length())};
+}
+
+// The steps of a TxnBuilder or a GuardedTxn. when() adds a condition; then() adds an operation for
+// when all of them hold, otherwise() one for when they do not.
+template <class Self>
+class TxnSteps {
+ public:
+  Self& when(Compare compare) & CONCLAVE_LIFETIME_BOUND { return add(steps_.compares, compare); }
+  Self& then(Op op) & CONCLAVE_LIFETIME_BOUND { return add(steps_.success, op); }
+  Self& otherwise(Op op) & CONCLAVE_LIFETIME_BOUND { return add(steps_.failure, op); }
+  // The same for a temporary, so that the compiler warns of a chain that lacks its commit().
+  [[nodiscard]] Self&& when(Compare compare) && CONCLAVE_LIFETIME_BOUND {
+    return std::move(when(std::move(compare)));
+  }
+  [[nodiscard]] Self&& then(Op op) && CONCLAVE_LIFETIME_BOUND {
+    return std::move(then(std::move(op)));
+  }
+  [[nodiscard]] Self&& otherwise(Op op) && CONCLAVE_LIFETIME_BOUND {
+    return std::move(otherwise(std::move(op)));
+  }
+
+ private:
+  friend Self;
+  TxnSteps() = default;
+  Self& add(auto& list, auto& step) {
+    list.push_back(std::move(step));
+    return static_cast<Self&>(*this);
+  }
+
+  Txn steps_;
+};
+
+}  // namespace conclave
