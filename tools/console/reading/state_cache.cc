@@ -414,6 +414,9 @@ void StateCache::decode_election(const std::string& name, std::int64_t now_ms) {
   election.update(*std::move(status), now_ms);
   if (has_keys || is_retained(Section::locks, name, election.vacant_since_ms, now_ms)) {
     summary::Summary& item = state_[Section::elections][name] = summarize(std::move(election));
+    // As for a single `status`, which cannot tell a failure from a shutdown either.
+    if (!has_keys && !is_expected(Section::elections, name))
+      item.findings = {{false, "no_leader", "has no candidate any more"}};
     if (const std::string root = election::Keys(name).root; !keys_.visibility.shows(root)) {
       admit_only_queue(item, keys_.visibility.why_hidden(root));
     }
