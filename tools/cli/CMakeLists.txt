@@ -28,7 +28,7 @@ cli_folder(jobs rollout hosts_file.cc listed_zones.cc plan_flags.cc rollout_orde
   rollout_status.cc rollout_text.cc)
 cli_folder(jobs registry discover.cc register.cc registry_text.cc override.cc)
 cli_folder(jobs bridges dns.cc mirror.cc render.cc catalog.cc fleetlock.cc pipe.cc xds.cc)
-cli_folder(jobs status silence.cc silence_text.cc status.cc)
+cli_folder(jobs status hosts.cc silence.cc silence_text.cc status.cc)
 cli_folder(jobs console console.cc)
 cli_folder(jobs setup setup.cc setup_restore.cc)
 

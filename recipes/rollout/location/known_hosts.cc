@@ -44,6 +44,7 @@ std::vector<HostRecord> merged_records(std::vector<HostRecord> records) {
     }
     HostRecord& all = merged.back();
     if (all.name.empty()) all.name = one.name;
+    if (all.state.empty()) std::tie(all.state, all.version) = std::tie(one.state, one.version);
     if (!one.fingerprint.empty() && (one.is_live || all.fingerprint.empty()))
       std::tie(all.fingerprint, all.is_live) = std::tie(one.fingerprint, one.is_live);
     for (const std::string& alias : one.aliases) add_host_alias(all.aliases, alias);
@@ -160,7 +161,7 @@ void add_host_records(const KeyValue& kv, std::vector<HostRecord>& records) {
       records.push_back(
           {HostRecord::Kind::rollout, record.item, host.id, {}, {}, {canonical_host(host.id)}});
     return;
-  } else if (is_in(roots::kRollouts, "ghlmnprvxz")) {
+  } else if (is_in(roots::kRollouts, "ghlmnpqrvxz") && !fields.has("retired")) {
     record.kind = HostRecord::Kind::rollout;
     record.id = is_in(root, "gz") ? fields.text("id") : session::decode_part(path);
     record.name = host_of_installation(fields.text("machine"));
@@ -182,10 +183,8 @@ std::vector<KnownHost> group_hosts(std::vector<HostRecord> records) {
   HostGrouping grouping;
   for (HostRecord& record : records) grouping.add(std::move(record));
   for (KnownHost& host : grouping.hosts) {
-    if (host.name.empty() && !host.aliases.empty()) {
-      const auto name = std::ranges::find_if_not(host.aliases, is_bindable_host);
-      host.name = name != host.aliases.end() ? *name : host.aliases.front();
-    }
+    const auto names = std::ranges::stable_partition(host.aliases, is_bindable_host);
+    if (host.name.empty()) host.name = names.empty() ? host.aliases.front() : names.front();
     std::erase(host.aliases, host.name);
     std::ranges::sort(host.records, {},
                       [](const HostRecord& one) { return std::tie(one.kind, one.item, one.id); });

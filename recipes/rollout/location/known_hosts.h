@@ -24,6 +24,8 @@ struct HostRecord {
   std::string fingerprint{};
   std::vector<std::string> aliases{};  // addresses and further names, in canonical form
   bool is_live = false;                // the writer is running
+  std::string state{};  // such as "leader" or "done"; only console::hosts_of() sets the last two
+  std::string version{};
 };
 
 struct KnownHost {

@@ -177,6 +177,7 @@ constexpr RightsRow kRightsTable[] = {
        add_right(needs.rights, {true, true, needs.name()});
      }},
     {"status", [](Needs&) {}},
+    {"hosts", [](Needs&) {}},
     {"console", [](Needs&) {}},
     {"silence list", [](Needs& needs) { needs.read(std::string(roots::kSilences)); }},
     {"silence ", [](Needs& needs) { needs.use(std::string(roots::kSilences)); }},

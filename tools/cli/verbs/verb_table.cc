@@ -27,6 +27,7 @@ std::span<const Verb> render_verbs();
 std::span<const Verb> dns_verbs();
 std::span<const Verb> xds_verbs();
 std::span<const Verb> status_verbs();
+std::span<const Verb> hosts_verbs();
 std::span<const Verb> silence_verbs();
 std::span<const Verb> console_verbs();
 std::span<const Verb> kv_and_txn_verbs();
@@ -62,7 +63,8 @@ std::span<const Verb> all_verbs() {
     add("Queues of tasks", {task_work_verbs(), task_order_verbs()});
     add("Services and gateways", {register_verbs(), discover_verbs(), override_verbs(),
                                   catalog_verbs(), render_verbs(), dns_verbs(), xds_verbs()});
-    add("Seeing what is going on", {status_verbs(), silence_verbs(), console_verbs()});
+    add("Seeing what is going on",
+        {status_verbs(), hosts_verbs(), silence_verbs(), console_verbs()});
     add("Keys and leases",
         {kv_and_txn_verbs(), watch_verbs(), lease_verbs(), compaction_verbs(), mirror_verbs()});
     add("The cluster", {setup_verbs(), setup_restore_verbs(), endpoint_verbs(), member_verbs(),
