@@ -11,6 +11,8 @@
 #include "conclave/base/os/resolver.h"
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/base/text/address_spelling.h"
+#include "conclave/base/text/format.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/base/text/url.h"
 
 namespace conclave {
@@ -32,18 +34,34 @@ std::vector<std::string> own_ips() {
   return found;
 }
 
-Result<std::string> own_ip_toward(const std::string& host, std::uint16_t port) {
-  const Result<std::vector<SocketAddress>> targets = resolve_host(host, port);
-  if (!targets) return targets.error();
-  for (const SocketAddress& target : *targets) {
-    const UniqueFd probe(::socket(target.family(), SOCK_DGRAM | SOCK_CLOEXEC, 0));
-    // A temporary IPv6 address would be gone within days.
-    const int stable = IPV6_PREFER_SRC_PUBLIC;
-    ::setsockopt(probe.get(), IPPROTO_IPV6, IPV6_ADDR_PREFERENCES, &stable, sizeof(stable));
-    if (::connect(probe.get(), target.get(), target.size) == 0)
-      return SocketAddress::of_socket(probe.get()).ip();
+Result<std::string> with_own_host(const std::string& address,
+                                  const std::vector<std::string>& endpoints) {
+  const auto port =
+      address.starts_with(':') ? parse_integer<std::uint16_t>(address.substr(1)) : std::nullopt;
+  if (!port) return address;
+  Error error{Errc::invalid_argument,
+              "the cluster is reached over loopback, which other hosts cannot use; write HOST" +
+                  address + ", or give the members' own addresses in --endpoints"};
+  for (const std::string& endpoint : endpoints) {
+    const Result<Url> url = parse_url(endpoint.contains("://") ? endpoint : "http://" + endpoint);
+    if (!url) continue;
+    const Result<std::vector<SocketAddress>> targets = resolve_host(url->host, url->port);
+    if (!targets) error = {Errc::unavailable, url->host + ": " + targets.error().message};
+    for (const SocketAddress& target : targets.value_or(std::vector<SocketAddress>())) {
+      const UniqueFd probe(::socket(target.family(), SOCK_DGRAM | SOCK_CLOEXEC, 0));
+      // A temporary IPv6 address would be gone within days.
+      const int stable = IPV6_PREFER_SRC_PUBLIC;
+      ::setsockopt(probe.get(), IPPROTO_IPV6, IPV6_ADDR_PREFERENCES, &stable, sizeof(stable));
+      if (::connect(probe.get(), target.get(), target.size) != 0) {
+        error = {Errc::unavailable, "no route leads to " + url->host};
+      } else if (const std::string own = SocketAddress::of_socket(probe.get()).ip();
+                 !is_loopback(own)) {
+        return Url{.scheme = "", .host = own, .port = *port}.address();
+      }
+    }
   }
-  return Error{Errc::io, "no route leads there"};
+  return Error{error.code,
+               formatted("cannot find this host's address for {}: {}", address, error.message)};
 }
 
 std::string peer_ip_of(int fd) {

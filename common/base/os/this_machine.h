@@ -1,6 +1,5 @@
 #pragma once
 
-#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -14,9 +13,11 @@ bool is_loopback(const std::string& host);
 // The IP addresses of this machine's interfaces that are up. Empty if the system does not tell.
 std::vector<std::string> own_ips();
 
-// The IP address from which this machine would reach `host`. Sends no packet, but may block on a DNS
-// lookup. Errors: those of resolve_host(); io if no route leads there.
-Result<std::string> own_ip_toward(const std::string& host, std::uint16_t port);
+// Completes ":PORT" with this machine's address on the way to the first of `endpoints` that is not
+// reached over loopback. Returns any other text unchanged. Sends no packet, but may block on DNS.
+// Errors: invalid_argument if all endpoints are local; unavailable if no route leads to any.
+Result<std::string> with_own_host(const std::string& address,
+                                  const std::vector<std::string>& endpoints);
 
 // The IP address of the other end of a TCP connection. Empty if that end has left already.
 std::string peer_ip_of(int fd);

@@ -28,12 +28,14 @@ constexpr Database kDatabases[] = {{"postgresql", 5432, 7400}, {"redis", 6379, 7
 // A server on another port may share its machine with a second one. Its own port number is free for
 // UDP, and is no other server's.
 Result<std::string> failsafe_address(const Database& database, const std::string& value) {
-  Result<Url> url = parse_url("http://" + value);
+  // `elect` completes an address that has only a port.
+  const std::string stand_in = value.starts_with(':') ? "host" : "";
+  Result<Url> url = parse_url("http://" + stand_in + value);
   if (!url || url->port == 0) {
     return usage_error("--database needs the server's HOST:PORT as VALUE, not " + go_quoted(value));
   }
   if (url->port == database.usual_port) url->port = database.failsafe_port;
-  return url->address();
+  return url->address().substr(stand_in.size());
 }
 
 // The user's folders follow the shipped one, as a virtual address must. But a folder that reports a

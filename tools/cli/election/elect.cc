@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/os/this_machine.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/text.h"
@@ -22,6 +23,8 @@
 #include "conclave/cli/verbs/context.h"
 #include "conclave/election/election.h"
 #include "conclave/failover/rules/holders.h"
+#include "conclave/failover/stored/entries.h"
+#include "conclave/rollout/location/known_hosts.h"
 #include "conclave/runner/hooks/hook_folders.h"
 #include "conclave/runner/policies/election.h"
 #include "conclave/session/key_roots.h"
@@ -163,12 +166,17 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
   const bool has_folder = arguments.has(kHooksFlag);
   check->prints_errors_once |= has_folder;
   std::vector<std::string> identity = endpoints_of(arguments);
+  const Result<std::string> value = with_own_host(arguments.operands.at(1), identity);
+  const Result<std::string> failsafe = with_own_host(arguments.get(kFailsafeFlag), identity);
+  if (!value || !failsafe) return value ? failsafe.error() : value.error();
+  if (*value != arguments.operands[1] && !arguments.get(kQuietFlag))
+    say("using the address " + *value);
   std::ranges::sort(identity);
-  identity.append_range(arguments.operands);
+  identity.append_range(std::array{arguments.operands.at(0), *value});
   if (const std::string key_namespace = arguments.get(kNamespaceFlag); !key_namespace.empty())
     identity.push_back(key_namespace);
   runner::ElectionRequest request{.candidate = {.name = arguments.operands.at(0),
-                                                .value = arguments.operands.at(1),
+                                                .value = *value,
                                                 .rank = arguments.get(kPriorityFlag),
                                                 .preempts = arguments.get(kPreemptFlag),
                                                 .never_leads = arguments.get(kNeverLeadFlag)},
@@ -193,7 +201,7 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
   request.is_fall_given = arguments.has(kFallFlag);
   if (arguments.get(kStayFlag)) request.candidate.lifetime = election::Lifetime::many_terms;
   request.candidate.service.insists_on_clean_up = has_folder || request.candidate.max_lag;
-  if (arguments.has(kFailsafeFlag)) request.failsafe_address = arguments.get(kFailsafeFlag);
+  if (arguments.has(kFailsafeFlag)) request.failsafe_address = *failsafe;
   if (arguments.has(kRegisterFlag)) request.service = arguments.get(kRegisterFlag);
   for (const auto& [flag, timeout] : {std::pair(kHookTimeoutFlag, &request.hook_timeout),
                                       std::pair(kFollowTimeoutFlag, &request.follow_timeout)}) {
@@ -397,10 +405,25 @@ int let_leader_go_alone(Client& client, const ElectFlags& flags) {
                name_text(done->leader.value) + " leads\n");
 }
 
+// The election knows a candidate's value and host name. If that is not what the user has given, the
+// action is repeated for the candidate whose host has that other name or address.
+template <class Action>
+auto act_on_candidate(Client& client, const ElectFlags& flags, const Action& action)
+    -> decltype(action(flags.candidate)) {
+  auto done = action(flags.candidate);
+  if (done || done.error().code != Errc::not_found || flags.candidate.empty()) return done;
+  const auto hosts = read_hosts(client, election::Keys(flags.name).root);
+  if (!hosts) return done;
+  const auto id = find_host_id(*hosts, flags.candidate, HostRecord::Kind::candidate, flags.name);
+  if (!id && id.error().code != Errc::not_found) return id.error();
+  return id && *id != flags.candidate ? action(*id) : done;
+}
+
 int forget_candidate(Client& client, const ElectFlags& flags) {
-  const Result<int> count = flags.force
-                                ? Election::force_forget(client, flags.name, flags.candidate)
-                                : Election::forget(client, flags.name, flags.candidate);
+  const Result<int> count = act_on_candidate(client, flags, [&](const std::string& candidate) {
+    return flags.force ? Election::force_forget(client, flags.name, candidate)
+                       : Election::forget(client, flags.name, candidate);
+  });
   if (!count) return fail_in_election(count.error());
   if (flags.json) {
     return print(Json::object().add("name", flags.name).add("forgotten", *count).line());
@@ -417,9 +440,11 @@ int hand_over_election(Client& client, const ElectFlags& flags) {
       .deadline = flags.deadline,
       .on_warning = [](const std::string& text) { say("warning: " + printable(text)); },
       .drained_host = drained_host != nullptr ? drained_host : ""};
-  const auto done = flags.action == ElectFlags::Action::step_down
-                        ? Election::step_down(client, flags.name, options)
-                        : Election::hand_over(options, client, flags.name, flags.candidate);
+  const auto done = act_on_candidate(client, flags, [&](const std::string& candidate) {
+    return flags.action == ElectFlags::Action::step_down
+               ? Election::step_down(client, flags.name, options)
+               : Election::hand_over(options, client, flags.name, candidate);
+  });
   if (!done) return fail_in_election(done.error());
   if (flags.json) return print(leader_json(flags.name, done->leader));
   const std::string who = name_text(done->leader.value);

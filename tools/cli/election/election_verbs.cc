@@ -121,8 +121,8 @@ constexpr Flag kElectFlags[] = {
       .excludes =
           "VALUE COMMAND check leader listen list break hand-over step-down pause resume forget"}},
     {kHandOverFlag,
-     {.help = "switchover: demote the leader, and promote the candidate with this VALUE; if "
-              "several have it, write VALUE@HOST",
+     {.help = "switchover: demote the leader, and promote the candidate with this VALUE, or on "
+              "the host with this name or address; if several fit, write VALUE@HOST",
       .acts_on_existing = true,
       .excludes = "VALUE COMMAND check leader listen list break step-down pause resume forget"}},
     {kStepDownFlag,
@@ -150,7 +150,7 @@ constexpr Flag kElectFlags[] = {
               "and a failed demotion; with --go-alone: accept candidates without --copies; "
               "with --break: do not wait for the leader's demotion"}},
     {kElectForgetFlag,
-     {.help = "stop waiting for the candidate with this VALUE, which is gone for good",
+     {.help = "stop waiting for the candidate with this VALUE or host, which is gone for good",
       .acts_on_existing = true,
       .excludes = "VALUE COMMAND check leader listen list break"}},
     {kBreakFlag, {.help = kBreakRow.help, .acts_on_existing = true, .excludes = "VALUE check"}},
@@ -168,7 +168,8 @@ constexpr std::string_view kElectDetails =
     "COMMAND as conclave lock does, with CONCLAVE_FENCE, CONCLAVE_ELECTION_NAME, "
     "ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment. Without COMMAND, the leader prints "
     "its key and value, and leads until it gets a signal. To show or change an election "
-    "without campaigning, leave VALUE out and give a flag such as --leader or --step-down.\n"
+    "without campaigning, leave VALUE out and give a flag such as --leader or --step-down. "
+    "A VALUE of :PORT gets this host's address on the way to the cluster.\n"
     "\n"
     "With --database postgresql or redis, VALUE is the server's HOST:PORT, and the flag stands "
     "for these:\n"
@@ -212,7 +213,7 @@ constexpr Verb kElectionRows[] = {
      .holds_turn = true,
      .summary = "campaign for leadership, or show who leads",
      .details = kElectDetails,
-     .example = "  conclave elect db 10.0.0.7:5432 --database postgresql\n"
+     .example = "  conclave elect db :5432 --database postgresql\n"
                 "  conclave elect api 10.0.0.7:8080 -- ./serve\n"
                 "  conclave elect db 10.0.0.7:6379 --stay --check 'redis-cli ping' \\\n"
                 "    --on-leader ./promote.sh --on-follower ./follow.sh --on-demote ./demote.sh\n"

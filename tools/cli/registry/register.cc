@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/os/this_machine.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/check_flags.h"
 #include "conclave/cli/verbs/context.h"
@@ -34,11 +35,15 @@ Result<void> check_forms(const OtherForms& forms) {
 Result<Instance> instance_of(const Arguments& arguments) {
   auto metadata = arguments.pairs(kMetaFlag);
   if (!metadata) return metadata.error();
-  const std::string& address = arguments.operands.at(1);
+  const Result<std::string> address =
+      with_own_host(arguments.operands.at(1), endpoints_of(arguments));
+  if (!address) return address.error();
+  if (*address != arguments.operands[1] && !arguments.get(kQuietFlag))
+    say("using the address " + *address);
   Instance instance;
   instance.service = arguments.operands.at(0);
-  instance.id = arguments.has(kRegisterIdFlag) ? arguments.get(kRegisterIdFlag) : address;
-  instance.address = address;
+  instance.id = arguments.has(kRegisterIdFlag) ? arguments.get(kRegisterIdFlag) : *address;
+  instance.address = *address;
   instance.weight = arguments.get(kRegisterWeightFlag);
   instance.zone = arguments.get(kRegisterZoneFlag);
   instance.version = arguments.get(kRegisterVersionFlag);
@@ -100,13 +105,14 @@ constexpr auto kRegisterAndCheckFlags = concatenated(kRegisterFlags, kCheckFlags
 
 constexpr std::string_view kRegisterDetails =
     "Runs COMMAND, and lists it as an instance of SERVICE. ADDRESS is the HOST:PORT at which "
-    "clients reach it. "
+    "clients reach it. With :PORT alone, HOST is this host's address on the way to the cluster. "
     "To register a process that something else has started, leave COMMAND out. The instance "
     "then stays listed until conclave gets a signal.\n"
     "\n"
     "The instance gets requests only while its check passes. Without --check, ADDRESS must accept "
-    "a TCP connection, or its port must be bound for UDP on this machine. If the first three "
-    "attempts time out, as behind NAT, the instance is up unchecked. --check true checks nothing.\n"
+    "a TCP connection, or its port must be bound for UDP on this machine. If the address does "
+    "not answer this machine, as behind NAT, a local server with the same port is enough. "
+    "--check true checks nothing.\n"
     "\n"
     "On SIGTERM or SIGINT, the instance drains: it gets no new requests, and COMMAND has the "
     "time of --drain to finish those that it has. Then conclave passes the signal on to "
@@ -129,7 +135,7 @@ constexpr Verb kRegisterVerbs[] = {
      .takes_command = true,
      .summary = "run a process of a service, and announce it to the service's clients",
      .details = kRegisterDetails,
-     .example = "  conclave register web 10.0.0.7:8080 -- ./serve --port 8080\n"
+     .example = "  conclave register web :8080 -- ./serve --port 8080\n"
                 "  conclave register db 10.0.0.9:5432 --check pg_isready",
      .flags = kRegisterAndCheckFlags,
      .recipe = &kServiceRecipe,
