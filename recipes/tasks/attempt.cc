@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "conclave/base/text/format.h"
+#include "conclave/base/text/last_output.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/tasks/save_machine.h"
 #include "conclave/tasks/task.h"
@@ -13,6 +14,7 @@ namespace {
 // A transaction may have 128 operations. The queue reserves 8, and the user gets the rest.
 constexpr std::size_t kMostWrites = 120;
 constexpr std::size_t kLongestReason = 1000;
+static_assert(Task::kLargestOutput == kLargestOutput);
 
 Error not_held(const AttemptState& state) {
   return {Errc::not_held, "the task " + state.record.id + " is not held any more"};
@@ -31,15 +33,6 @@ void shorten(std::string& text) {
     size = next;
   }
   text.resize(size);
-}
-
-std::string last_of_output(std::string_view bytes) {
-  // This cut may split a character, but the second cut below removes the fragment.
-  bytes.remove_prefix(bytes.size() - std::min(bytes.size(), 2 * Task::kLargestOutput));
-  const std::string text = as_utf8(bytes);
-  std::string_view end = text;
-  while (end.size() > Task::kLargestOutput) end.remove_prefix(utf8_character_bytes(end));
-  return std::string(end);
 }
 
 }  // namespace
