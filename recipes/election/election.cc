@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/base/stop.h"
 #include "conclave/election/campaign.h"
 #include "conclave/election/leader_state.h"
 #include "conclave/session/session_core.h"
@@ -93,11 +94,8 @@ Result<void> Election::run(std::string value,
                            std::stop_token stop) {
   Result<Leadership> term = campaign(std::move(value), stop);
   if (!term) return term.error();
-  std::stop_source over;
-  const auto end = [&over] { over.request_stop(); };
-  const std::stop_callback on_stop(std::move(stop), end);
-  const std::stop_callback on_lost(term->lost(), end);
-  while_leading(*term, over.get_token());
+  const EitherStop over(stop, term->lost());
+  while_leading(*term, over.token());
   return term->resign();
 }
 

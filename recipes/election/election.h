@@ -129,8 +129,7 @@ class [[nodiscard]] Observer {
 //
 // Linking: Conclave::plain_election has the campaigns, run(), leader(), list(), observe() and
 // break_leader(). The other methods belong to failover, and need Conclave::election, which links
-// both. A build of the core alone (CONCLAVE_CORE_ONLY) lacks them, and the compiler warns of each
-// call, unless it also finds the headers of a full install.
+// both. A build of the core alone (CONCLAVE_CORE_ONLY) lacks them.
 //
 // Threads: every method from any thread. Lifetime: the Session's Client should outlive it.
 //

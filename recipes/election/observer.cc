@@ -6,13 +6,6 @@
 #include "conclave/machine/own_thread.h"
 
 namespace conclave {
-namespace {
-
-void stop_observing(const std::shared_ptr<election::ObserverCore>& core) {
-  if (core) core->executor().post([core] { core->stop(); });
-}
-
-}  // namespace
 
 Observer Election::observe(Store& store, const std::string& name, std::int64_t after) {
   const auto core = std::make_shared<election::ObserverCore>(store, name, after);
@@ -23,15 +16,13 @@ Observer Election::observe(Store& store, const std::string& name, std::int64_t a
 Observer::Observer(Observer&&) noexcept = default;
 
 Observer& Observer::operator=(Observer&& other) noexcept {
-  if (this != &other) {
-    stop_observing(core_);
-    core_ = std::move(other.core_);
-  }
+  Observer former(std::move(other));
+  std::swap(core_, former.core_);
   return *this;
 }
 
 Observer::~Observer() {
-  stop_observing(core_);
+  if (core_) core_->executor().post([core = core_] { core->stop(); });
 }
 
 Result<LeaderChange> Observer::next(std::stop_token stop, std::optional<Instant> deadline) {

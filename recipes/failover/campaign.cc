@@ -4,7 +4,7 @@
 #include <utility>
 #include <variant>
 
-#include "conclave/base/os/fingerprint.h"
+#include "conclave/base/os/host_identity.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/election/election.h"
 #include "conclave/failover/candidate/candidate_core.h"

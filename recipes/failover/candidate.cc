@@ -18,7 +18,7 @@
 #include "conclave/base/backoff.h"
 #include "conclave/base/check.h"
 #include "conclave/base/os/condition_variable.h"
-#include "conclave/base/os/fingerprint.h"
+#include "conclave/base/os/host_identity.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/resources.h"
 #include "conclave/base/os/signal_mask.h"

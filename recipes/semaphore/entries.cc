@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <limits>
-#include <utility>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/numbers.h"

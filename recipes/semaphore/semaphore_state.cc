@@ -4,7 +4,6 @@
 #include <functional>
 #include <map>
 #include <utility>
-#include <variant>
 
 #include "conclave/base/bytes.h"
 #include "conclave/semaphore/admission.h"
@@ -117,19 +116,7 @@ std::int64_t SemaphoreState::used() const {
 }
 
 Result<std::vector<std::string>> Semaphore::names(Store& store) {
-  const std::string all(roots::kSemaphores);
-  std::vector<std::string> names;
-  for (std::string next = all;;) {
-    // Read only one key per semaphore, since each may have many keys with large values.
-    const Result<GetResult> read = session::read(
-        store, {.key = next, .range_end = prefix_end(all), .limit = 1, .keys_only = true});
-    if (!read) return read.error();
-    if (read->kvs.empty()) return names;
-    const std::string& key = read->kvs.front().key;
-    const std::size_t slash = key.find('/', all.size());
-    names.push_back(semaphore::decode_part(key.substr(all.size(), slash - all.size())));
-    next = prefix_end(key.substr(0, slash) + "/");
-  }
+  return session::read_names(store, roots::kSemaphores);
 }
 
 Result<SemaphoreState> Semaphore::status(Store& store, const std::string& name) {

@@ -20,7 +20,6 @@ namespace conclave {
 
 class ShardMember;
 class Store;
-class Task;
 namespace session {
 class Claim;
 class Level;
@@ -130,7 +129,6 @@ class [[nodiscard]] GuardedTxn : public TxnSteps<GuardedTxn> {
  private:
   friend class Holding;
   friend class ShardMember;
-  friend class Task;
   class Commit;
   // What a claim remembers to keep its holder's writes in order, for a holder that has no claim.
   struct Order {

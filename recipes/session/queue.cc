@@ -1,11 +1,11 @@
 #include "conclave/session/queue.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include <unistd.h>
 
+#include "conclave/base/os/host_identity.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/holder_pid.h"
 #include "conclave/session/turn/key_break.h"
@@ -44,13 +44,10 @@ std::optional<HolderInfo> HolderInfo::decode(std::string_view value) {
 }
 
 HolderInfo HolderInfo::of_this_process(std::string label) {
-  HolderInfo info;
-  info.label = std::move(label);
-  std::array<char, 256> host{};
-  if (gethostname(host.data(), host.size() - 1) == 0) info.host = host.data();
-  info.pid = session::holder_pid != 0 ? session::holder_pid.load() : getpid();
-  info.since_ms = session::wall_clock_ms();
-  return info;
+  return {.label = std::move(label),
+          .host = own_host_name(),
+          .pid = session::holder_pid != 0 ? session::holder_pid.load() : getpid(),
+          .since_ms = session::wall_clock_ms()};
 }
 
 namespace session {

@@ -1,7 +1,6 @@
 #include "conclave/session/session.h"
 
 #include <algorithm>
-#include <cstdint>
 #include <string>
 #include <utility>
 

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/base/bytes.h"
 #include "conclave/base/timeout.h"
 #include "conclave/machine/store_timer.h"
 #include "conclave/session/await.h"
+#include "conclave/session/key_part.h"
 #include "conclave/session/optional_right.h"
 #include "conclave/store/expected_refusal.h"
 
@@ -54,6 +56,21 @@ Result<TxnResult> commit(Store& store, Txn txn, Duration timeout) {
         machine::send_txn(store, std::move(txn), deadline, std::move(done));
       },
       limit);
+}
+
+Result<std::vector<std::string>> read_names(Store& store, std::string_view root) {
+  std::vector<std::string> names;
+  Get get{.key{root}, .range_end = prefix_end(root), .limit = 1, .keys_only = true};
+  for (;;) {
+    const Result<GetResult> found = read(store, get);
+    if (!found) return found.error();
+    if (found->kvs.empty()) return names;
+    const std::string& key = found->kvs.front().key;
+    const std::size_t slash = key.find('/', root.size());
+    const bool is_stray = slash == std::string::npos;
+    if (!is_stray) names.push_back(decode_part(key.substr(root.size(), slash - root.size())));
+    get.key = is_stray ? key + '\0' : prefix_end(key.substr(0, slash + 1));
+  }
 }
 
 ScopedCallLimit::ScopedCallLimit(std::optional<Instant> deadline, std::stop_token stop)

@@ -8,7 +8,6 @@
 #include "conclave/session/await.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/store_calls.h"
-#include "conclave/session/turn/claim_wait.h"
 #include "conclave/tasks/attempt.h"
 
 namespace conclave {
@@ -107,15 +106,21 @@ Result<Token> parse_token(std::string_view text) {
 
 }  // namespace
 
-Task::Task(std::shared_ptr<Attempt> attempt) : attempt_(std::move(attempt)) {}
+Task::Task(std::shared_ptr<Attempt> attempt)
+    : Holding(attempt->claim()), attempt_(std::move(attempt)) {}
 
+// The attempt releases the claim, so Holding must not.
 Task& Task::operator=(Task&& other) noexcept {
-  if (this != &other) drop(std::exchange(attempt_, std::move(other.attempt_)));
+  if (this == &other) return *this;
+  drop(std::exchange(attempt_, std::move(other.attempt_)));
+  let_go();
+  Holding::operator=(std::move(other));
   return *this;
 }
 
 Task::~Task() {
   drop(attempt_);
+  let_go();
 }
 
 const std::string& Task::id() const {
@@ -145,26 +150,6 @@ bool Task::valid() const {
 }
 Instant Task::valid_until() const {
   return checked(attempt_).state().is_ending ? Instant::min() : attempt_->claim()->valid_until();
-}
-std::stop_token Task::lost() const {
-  return checked(attempt_).claim()->lost();
-}
-std::optional<Error> Task::why_lost() const {
-  return checked(attempt_).claim()->why_lost();
-}
-void Task::async_lost(AsyncOptions options, Handler<void> done) const {
-  session::async_wait_for_loss(checked(attempt_).claim(), std::move(options), std::move(done));
-}
-void Task::heartbeat(Timeout within) const {
-  checked(attempt_).claim()->expect_heartbeat(within.length(), nullptr);
-}
-Guard Task::guard() const {
-  return checked(attempt_).claim()->guard();
-}
-GuardedTxn Task::txn() const {
-  GuardedTxn txn(checked(attempt_).claim()->store(), guard());
-  txn.claim_ = attempt_->claim();
-  return txn;
 }
 
 Result<void> Task::save_checkpoint(std::string bytes, Timeout timeout) const {

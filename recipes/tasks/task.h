@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <stop_token>
 #include <string>
 #include <string_view>
 
@@ -13,8 +12,7 @@
 #include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
-#include "conclave/session/fence.h"
-#include "conclave/session/handler.h"
+#include "conclave/session/holding.h"
 #include "conclave/store/types.h"
 
 namespace conclave {
@@ -38,7 +36,7 @@ class Attempt;
 //
 // Threads: any thread may call any method, but do not move or destroy the handle while another
 // thread uses it. After a move, you may only destroy the handle, assign to it, or call valid().
-class [[nodiscard]] Task {
+class [[nodiscard]] Task : private Holding {
  public:
   static constexpr std::size_t kLargestPayload = std::size_t{64} * 1024;
   static constexpr std::size_t kLargestCheckpoint = std::size_t{1024} * 1024;
@@ -65,16 +63,15 @@ class [[nodiscard]] Task {
   // earlier attempt. Two tasks share a fence only with TaskWorkerOptions::group_starts. The handle
   // is also lost if an operator removes the task, or the store is restored. If you miss the time
   // limit set by heartbeat(), the queue treats the worker as dead, and the attempt counts.
+  using Holding::async_lost;
+  using Holding::guard;
+  using Holding::heartbeat;
+  using Holding::lost;
+  using Holding::txn;  // refuses commit_and_release(); use finish() instead
+  using Holding::why_lost;
   Fence fence() const;
   bool valid() const;
   Instant valid_until() const;
-  std::stop_token lost() const;
-  std::optional<Error> why_lost() const;
-  void async_lost(AsyncOptions options, Handler<void> done) const;
-  void heartbeat(Timeout within) const;
-  Guard guard() const;
-  // A transaction guarded by this attempt. It refuses commit_and_release(); use finish() instead.
-  GuardedTxn txn() const;
 
   // Saves the task's progress for later attempts, in any format. If two calls overlap, either may
   // win. Errors: not_held: the handle is lost or has ended. invalid_argument: `bytes` exceeds

@@ -3,16 +3,14 @@
 #include <algorithm>
 #include <iterator>
 #include <limits>
-#include <mutex>
 #include <set>
 #include <utility>
 #include <variant>
 
 #include "conclave/base/bytes.h"
-#include "conclave/base/os/condition_variable.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/stop.h"
 #include "conclave/base/text/format.h"
-#include "conclave/machine/wait_until.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/key_roots.h"
 #include "conclave/session/store_calls.h"
@@ -128,11 +126,6 @@ Result<Changed> change_all(Store& store, const std::string& name, const std::str
   return changed;
 }
 
-Result<std::int64_t> tasks_of(const Result<Changed>& changed) {
-  if (!changed) return changed.error();
-  return changed->tasks;
-}
-
 Result<void> set(Store& store, const std::string& name, std::string key, std::int64_t number) {
   const Result<TxnResult> answer =
       commit(store, name, {.success = {Put{std::move(key), std::to_string(number)}}});
@@ -211,21 +204,7 @@ void TaskQueue::async_add(std::vector<NewTask> tasks, AddOptions options,
 }
 
 Result<std::vector<std::string>> TaskQueue::names(Store& store) {
-  std::vector<std::string> names;
-  Get get = read_prefix(std::string(roots::kTasks));
-  get.limit = 1;
-  get.keys_only = true;
-  for (;;) {
-    const Result<GetResult> read = session::read(store, get);
-    if (!read) return read.error();
-    if (read->kvs.empty()) return names;
-    const std::string& key = read->kvs.front().key;
-    const std::size_t begin = roots::kTasks.size();
-    const std::size_t slash = key.find('/', begin);
-    const bool is_stray = slash == std::string::npos;
-    if (!is_stray) names.push_back(session::decode_part(key.substr(begin, slash - begin)));
-    get.key = is_stray ? key + '\0' : prefix_end(key.substr(0, slash + 1));
-  }
+  return session::read_names(store, roots::kTasks);
 }
 
 Result<TaskQueueStatus> TaskQueue::status() const {
@@ -331,7 +310,7 @@ Result<void> TaskQueue::retry(const std::string& id) const {
 }
 
 Result<std::int64_t> TaskQueue::retry_failed() const {
-  return tasks_of(change_all(*store_, name_, Keys(name_).failed(), retry_tasks));
+  return change_all(*store_, name_, Keys(name_).failed(), retry_tasks).transform(&Changed::tasks);
 }
 
 Result<void> TaskQueue::remove(const std::string& id) const {
@@ -346,7 +325,8 @@ Result<void> TaskQueue::remove(const std::string& id) const {
 }
 
 Result<std::int64_t> TaskQueue::remove_all(TaskState state) const {
-  return tasks_of(change_all(*store_, name_, Keys(name_).prefix_of(state), remove_tasks));
+  return change_all(*store_, name_, Keys(name_).prefix_of(state), remove_tasks)
+      .transform(&Changed::tasks);
 }
 
 Result<std::int64_t> TaskQueue::clear() const {
@@ -420,8 +400,6 @@ Result<TaskQueueStatus> TaskQueue::wait(const TaskWaitOptions& options) const {
   const Instant deadline = options.deadline.value_or(Instant::max());
   // Allow time for one status read, even if the deadline has already passed.
   const Instant last_answer_at = std::max(deadline, began + 2 * kStatusInterval);
-  std::mutex mutex;
-  StoppableConditionVariable never;
   for (;;) {
     Result<TaskQueueStatus> read = [&] {
       const session::ScopedCallLimit limit(last_answer_at, options.stop);
@@ -430,10 +408,9 @@ Result<TaskQueueStatus> TaskQueue::wait(const TaskWaitOptions& options) const {
     if (read && options.on_status) options.on_status(*read);
     if (read && read->unfinished() == 0) return end_of_wait(name_, *read, *has_had_batch_);
     if (!read && !machine::is_transient(read.error().code)) return read;
-    std::unique_lock lock(mutex);
-    machine::wait_until(executor, never, lock, options.stop,
-                        std::min(deadline, executor.now() + kStatusInterval), [] { return false; });
-    if (options.stop.stop_requested()) return Error{Errc::cancelled, "the wait was cancelled"};
+    const Instant now = executor.now();
+    if (!sleep_for(std::clamp(deadline, now, now + kStatusInterval) - now, options.stop))
+      return Error{Errc::cancelled, "the wait was cancelled"};
     if (executor.now() < deadline) continue;
     if (!read) return Error{Errc::unavailable, read.error().message, read.error().reason};
     return Error{Errc::timed_out, "the queue " + name_ + " still has unfinished tasks"};

@@ -61,9 +61,8 @@ TaskWorker::~TaskWorker() {
 void TaskWorker::take_attempt(TakeOptions options, Taken done) {
   Executor& executor = session_->executor();
   if (!executor.runs_here()) return done(forked_child_error());
-  if (const Result<void> valid = check(worker_->config()); !valid) {
-    return executor.post([valid, done = std::move(done)] { done(valid.error()); });
-  }
+  if (const Result<void> valid = check(worker_->config()); !valid)
+    return session::post_result(executor, std::move(done), valid.error());
   tasks::TakeConfig config{.deadline = options.deadline.value_or(Instant::max()),
                            .until_empty = options.until_empty};
   if (const Instant now = executor.now(); config.deadline <= now) {
@@ -116,11 +115,10 @@ Result<Task> TaskWorker::try_take() {
 }
 
 void TaskWorker::async_take(TakeOptions options, Handler<Task> done) {
-  take_attempt(std::move(options),
-               [done = std::move(done)](Result<std::shared_ptr<tasks::Attempt>> taken) {
-                 if (!taken) return done(std::move(taken).error());
-                 done(Task(*std::move(taken)));
-               });
+  const auto to_task = [](auto attempt) { return Task(std::move(attempt)); };
+  take_attempt(std::move(options), [to_task, done = std::move(done)](auto taken) {
+    done(std::move(taken).transform(to_task));
+  });
 }
 
 }  // namespace conclave

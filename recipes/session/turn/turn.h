@@ -43,8 +43,7 @@ void async_wait_for_turn(const std::shared_ptr<SessionCore>& session, TurnConfig
 template <class Handle, class Make>
 Handler<std::shared_ptr<Claim>> with_handle(Handler<Handle> done, Make make) {
   return [done = std::move(done), make = std::move(make)](Result<std::shared_ptr<Claim>> claim) {
-    if (!claim) return done(std::move(claim).error());
-    done(make(*std::move(claim)));
+    done(std::move(claim).transform(make));
   };
 }
 
