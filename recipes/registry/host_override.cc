@@ -1,5 +1,6 @@
 #include "conclave/registry/host_override.h"
 
+#include <algorithm>
 #include <functional>
 #include <optional>
 #include <set>
@@ -132,14 +133,20 @@ std::string machine_of(const Instance& instance) {
 }
 
 Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& host,
-                                              const InstanceOverride& decided) {
+                                              const InstanceOverride& decided,
+                                              const std::vector<InstanceName>& also) {
   const Result<std::string> wanted = checked_host(host);
   if (!wanted) return wanted.error();
   if (Result<void> good = decided.check(); !good) return good.error();
   const OverrideEdit decide = [&](const KeyValue& kv) {
     return registry::with_host_decision(kv, *wanted, decided);
   };
-  auto names = edit_overrides(store, registry::is_instance_on, *wanted, decide);
+  const auto is_meant = [&also](const EntryName& name, const KeyValue& kv, const std::string& at) {
+    if (name.kind != EntryName::Kind::instance || is_election_entry(name, kv)) return false;
+    return is_instance_on(name, kv, at) ||
+           std::ranges::count(also, InstanceName{name.service, name.id}) > 0;
+  };
+  auto names = edit_overrides(store, is_meant, *wanted, decide);
   if (!names) return names;
   if (auto done = edit_missing(store, *wanted, decide, *names); !done) return done.error();
   return names;

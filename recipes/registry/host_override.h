@@ -33,8 +33,10 @@ struct InstanceName {
 std::string machine_of(const Instance& instance);
 
 // Calls Registry::decide() for each instance whose address has this host, and returns them all.
+// `also` names the instances that the host has at its other addresses.
 Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& host,
-                                              const InstanceOverride& decided);
+                                              const InstanceOverride& decided,
+                                              const std::vector<InstanceName>& also = {});
 // Undoes decide_host(), and returns the affected instances, including any that are not registered
 // now. Each instance gets back its previous override, if it had any. If an operator has set a
 // single instance's status after decide_host(), that status is kept.
