@@ -123,6 +123,7 @@ std::string encode(const Instance& instance, const Announcer& announcer, const O
     fields.set("check_failure", as_utf8(instance.check_failure.substr(0, kCheckFailureBytesMax)));
   }
   if (!origin.fingerprint.empty()) fields.set("fingerprint", origin.fingerprint);
+  if (!origin.host.empty()) fields.set("host", origin.host);
   if (instance.runs_at_announcer) fields.set("runs_here", "1");
   if (origin.has_address) fields.set("own_address", "1");
   fields.set("process", std::to_string(announcer.began) + "-" + hex(announcer.nonce));
@@ -241,7 +242,7 @@ Announcer announcer_of(const KeyValue& kv) {
 
 Origin origin_of(const KeyValue& kv) {
   const Fields fields = fields_of(kv.value).value_or(Fields());
-  return {fields.text("fingerprint"), fields.has("own_address")};
+  return {fields.text("fingerprint"), fields.has("own_address"), fields.text("host")};
 }
 
 }  // namespace conclave::registry

@@ -56,6 +56,7 @@ struct Announcer {
 struct Origin {
   std::string fingerprint{};  // see own_fingerprint(); empty if the record has none
   bool has_address = false;   // the instance's address is on one of that machine's interfaces
+  std::string host{};         // that machine's host name; empty if the record has none
 };
 
 std::string encode(const Instance& instance, const Announcer& announcer, const Origin& origin = {});
