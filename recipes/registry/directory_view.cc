@@ -5,6 +5,7 @@
 #include <mutex>
 #include <utility>
 
+#include "conclave/registry/entries.h"
 #include "conclave/registry/following/service_trie.h"
 
 namespace conclave {
@@ -40,6 +41,10 @@ void add_changes(const ServiceView& before, const ServiceView& after,
 }
 
 }  // namespace
+
+std::vector<Compare> KnownInstance::still_registered() const {
+  return registry::still_registered(instance, incarnation);
+}
 
 ServiceView::ServiceView(std::vector<InstancePointer> instances)
     : instances_(std::move(instances)) {

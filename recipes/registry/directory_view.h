@@ -31,7 +31,11 @@ struct KnownInstance {
   // The instance has vanished from the store, but the store may be at fault, so the directory still
   // shows it as it was; see DirectoryOptions::keep_for.
   bool missing = false;
+  Incarnation incarnation{};  // none while it is `missing`
 
+  // Conditions for a transaction: the instance is still registered, as this incarnation. So a
+  // master can give a job only to a living worker.
+  std::vector<Compare> still_registered() const;
   bool gets_requests() const {
     return instance.status == InstanceStatus::up && instance.weight > 0;
   }

@@ -86,6 +86,13 @@ std::string override_key(std::string_view service, std::string_view id) {
   return instance_prefix(service, id) + "override";
 }
 
+std::vector<Compare> still_registered(const Instance& instance, Incarnation incarnation) {
+  const std::string key = instance_key(instance.service, instance.id);
+  // An absent key has the create revision 0, and no key has -1.
+  return {created_at(key, incarnation.create_revision == 0 ? -1 : incarnation.create_revision),
+          {.key = key, .target = Compare::Target::lease, .number = incarnation.lease}};
+}
+
 std::optional<EntryName> parse_key(std::string_view key) {
   if (!key.starts_with(roots::kServices)) return std::nullopt;
   key.remove_prefix(roots::kServices.size());

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "conclave/base/result.h"
 #include "conclave/registry/instance.h"
@@ -33,6 +34,8 @@ std::string service_prefix(std::string_view service);
 std::string instance_prefix(std::string_view service, std::string_view id);
 std::string instance_key(std::string_view service, std::string_view id);
 std::string override_key(std::string_view service, std::string_view id);
+// The conditions that hold for as long as the incarnation lasts.
+std::vector<Compare> still_registered(const Instance& instance, Incarnation incarnation);
 
 struct EntryName {
   enum class Kind : std::uint8_t { instance, override_ };

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "conclave/base/result.h"
+#include "conclave/store/types.h"
 
 namespace conclave {
 
@@ -57,6 +58,16 @@ struct Instance {
   Result<void> check() const;
 
   friend bool operator==(const Instance&, const Instance&) = default;
+};
+
+// One uninterrupted stay of an instance in the registry. A change of its status or labels keeps the
+// incarnation. An instance that returns under the same id, after a restart or a lost session, has
+// a new one, even if its key was never absent.
+struct Incarnation {
+  std::int64_t create_revision = 0;  // of the instance's key; 0: it is not registered
+  LeaseId lease = 0;
+
+  friend bool operator==(const Incarnation&, const Incarnation&) = default;
 };
 
 // Selects the instances that meet all of its conditions; without conditions, every instance.

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <stop_token>
+#include <vector>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
@@ -46,6 +47,17 @@ class [[nodiscard]] Registration {
   RegistrationState state() const;
   // The operator's decision about the instance, if the store is known to have one.
   std::optional<InstanceOverride> decided() const;
+
+  // Fires when others may take the instance for dead: its session is lost, its key is deleted, or
+  // another process has taken its id. A withdrawal does not fire it. The registry then announces
+  // the instance again, as a new incarnation with a new token. So take the token before a piece of
+  // work, and keep it. Callbacks run under the rules in session/handler.h.
+  std::stop_token lost() const;
+  // session_lost as in Session::why_lost(), or not_held. nullopt once it is registered again.
+  std::optional<Error> why_lost() const;
+  // Conditions for a transaction: the present incarnation is still registered. Take them before the
+  // work, too. They never hold if the instance is not registered now, so wait() first.
+  std::vector<Compare> still_registered() const;
 
   // Change what is announced. They do not block; wait() tells when the store has it. Errors:
   // invalid_argument: the field that is named is wrong, or service or id are others than before;

@@ -8,6 +8,17 @@
 #include "conclave/registry/own_origin.h"
 
 namespace conclave::registry {
+namespace {
+
+Error loss_of(const Instance& instance, const RegistrationStatus& status) {
+  if (status.problem && status.problem->code == Errc::session_lost) return *status.problem;
+  const bool is_replaced = status.state == RegistrationState::replaced;
+  return {Errc::not_held, formatted("{}/{} was {}", instance.service, instance.id,
+                                    is_replaced ? "taken over by another process"
+                                                : "removed from the registry")};
+}
+
+}  // namespace
 
 RegistrationCore::RegistrationCore(Store& store, Instance instance, std::uint64_t nonce,
                                    OtherForms forms)
@@ -41,6 +52,7 @@ void RegistrationCore::step_aside() {
 }
 
 void RegistrationCore::withdraw() {
+  is_leaving_ = true;
   machine_.withdraw(executor().now());
   run();
 }
@@ -81,16 +93,39 @@ void RegistrationCore::after_actions() {
 }
 
 void RegistrationCore::end() {
+  is_leaving_ = true;
   // Stopping ends the waits, which then look at the state.
   report({.state = RegistrationState::withdrawn});
   stop();
 }
 
 void RegistrationCore::report(RegistrationStatus standing) {
+  std::stop_source ended(std::nostopstate);
+  {
+    const std::lock_guard lock(mutex_);
+    if (standing.state == RegistrationState::registered) was_registered_ = true;
+    if (standing.incarnation != standing_.incarnation && !is_leaving_) {
+      if (standing_.incarnation != Incarnation()) {
+        ended = lost_;
+        why_lost_ = loss_of(instance_, standing);
+      }
+      if (standing.incarnation != Incarnation() && std::exchange(why_lost_, std::nullopt))
+        lost_ = std::stop_source();
+    }
+    standing_ = std::move(standing);
+    changed_.notify_all();
+  }
+  ended.request_stop();  // without the lock, because its callbacks may use the registration
+}
+
+std::stop_token RegistrationCore::lost() const {
   const std::lock_guard lock(mutex_);
-  if (standing.state == RegistrationState::registered) was_registered_ = true;
-  standing_ = std::move(standing);
-  changed_.notify_all();
+  return lost_.get_token();
+}
+
+std::optional<Error> RegistrationCore::why_lost() const {
+  const std::lock_guard lock(mutex_);
+  return why_lost_;
 }
 
 Instance RegistrationCore::instance() const {

@@ -40,6 +40,9 @@ class RegistrationCore final : public machine::Driver<RegistrationCore> {
 
   Instance instance() const;
   RegistrationStatus standing() const;
+  // As in Registration.
+  std::stop_token lost() const;
+  std::optional<Error> why_lost() const;
   Result<void> change(Instance instance);
   // Blocks until the last change() is in the store.
   Result<void> wait(const std::stop_token& stop, std::optional<Instant> deadline);
@@ -56,6 +59,7 @@ class RegistrationCore final : public machine::Driver<RegistrationCore> {
 
   RegistrationMachine machine_;
   std::function<void()> done_;
+  bool is_leaving_ = false;
   std::atomic<bool> is_withdrawal_announced_ = false;
 
   mutable std::mutex mutex_;
@@ -65,6 +69,8 @@ class RegistrationCore final : public machine::Driver<RegistrationCore> {
   std::uint64_t changes_ = 0;
   RegistrationStatus standing_;
   bool was_registered_ = false;
+  std::stop_source lost_;
+  std::optional<Error> why_lost_;
 };
 
 }  // namespace conclave::registry

@@ -241,6 +241,7 @@ Txn RegistrationMachine::write(const Instance& instance, LeaseId lease,
   compare_own(txn);
   writes_key_ = true;
   next_own_ = KeyValue{.key = key_, .value = encode(instance, me_, origin_), .lease = lease};
+  if (own_) next_own_->create_revision = own_->create_revision;
   txn.success.emplace_back(Put{.key = key_, .value = next_own_->value, .lease = lease});
   txn.failure.emplace_back(Get{.key = key_});
   if (forms.empty()) {
@@ -360,12 +361,21 @@ void RegistrationMachine::learn_answer(Instant now, const TxnResult& answer) {
   if (answer.revision != own_revision_) follower_.expect_write(now);
   if (answer.succeeded) {
     if (next_own_ && next_own_->mod_revision == 0) next_own_->mod_revision = answer.revision;
+    if (next_own_ && next_own_->create_revision == 0) next_own_->create_revision = answer.revision;
     learn_own(next_own_ ? &*next_own_ : nullptr, answer.revision);
   } else {
     const GetResult& found = std::get<GetResult>(answer.results.at(0));
     learn_own(found.kvs.empty() ? nullptr : &found.kvs.front(), answer.revision);
   }
   own_in_doubt_ = false;
+}
+
+Incarnation RegistrationMachine::incarnation() const {
+  Incarnation known = reported_.incarnation;
+  if (!own_in_doubt_) {
+    known = own_ && is_ours() ? Incarnation{own_->create_revision, own_->lease} : Incarnation();
+  }
+  return known.lease == lease_ ? known : Incarnation();
 }
 
 bool RegistrationMachine::is_ours() const {
@@ -393,7 +403,7 @@ void RegistrationMachine::report() {
   CONCLAVE_CHECK((!done_ || gone_) && (!gone_ || leaving_), "only a withdrawal ends the machine");
   CONCLAVE_CHECK(!asking_ || (loaded_ && retry_at_ == Instant::max()),
                  "a transaction follows the first read, and is retried only after its response");
-  RegistrationStatus standing{state(), change_, decided_, problem_};
+  RegistrationStatus standing{state(), change_, decided_, problem_, incarnation()};
   if (standing == reported_) return;
   reported_ = standing;
   actions_.emplace_back(std::move(standing));

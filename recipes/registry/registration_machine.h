@@ -25,6 +25,7 @@ struct RegistrationStatus {
   std::uint64_t change = 0;
   std::optional<InstanceOverride> decided{};
   std::optional<Error> problem{};  // why the store does not have it yet
+  Incarnation incarnation{};       // none unless the key is this process's, on its present lease
 
   friend bool operator==(const RegistrationStatus&, const RegistrationStatus&) = default;
 };
@@ -86,6 +87,7 @@ class RegistrationMachine final
   std::vector<OtherForm> forms_to_show() const;
   void report();
   RegistrationState state() const;
+  Incarnation incarnation() const;
   bool is_ours() const;
   bool is_replaced() const;
   bool is_registered() const;

@@ -150,6 +150,15 @@ RegistrationState Registration::state() const {
 std::optional<InstanceOverride> Registration::decided() const {
   return core_->standing().decided;
 }
+std::stop_token Registration::lost() const {
+  return core_->lost();
+}
+std::optional<Error> Registration::why_lost() const {
+  return core_->why_lost();
+}
+std::vector<Compare> Registration::still_registered() const {
+  return registry::still_registered(core_->instance(), core_->standing().incarnation);
+}
 Result<void> Registration::set(Instance instance) {
   return core_->change(std::move(instance));
 }

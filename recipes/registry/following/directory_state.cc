@@ -38,7 +38,8 @@ InstancePointer DirectoryState::Service::known(const std::string& id) const {
   }
   if (!entry.announced) return nullptr;
   return std::make_shared<const KnownInstance>(
-      KnownInstance{overridden(*entry.announced, entry.decided), entry.decided, entry.revision});
+      KnownInstance{overridden(*entry.announced, entry.decided), entry.decided, entry.revision,
+                    /*missing=*/false, entry.incarnation});
 }
 
 void DirectoryState::load(Instant now, std::int64_t revision, const std::vector<KeyValue>& kvs) {
@@ -251,6 +252,7 @@ void DirectoryState::put(Instant now, const KeyValue& kv, Origin origin) {
     entry.revision = kv.mod_revision;
     if (name->kind == EntryName::Kind::instance) {
       entry.written = kv.mod_revision;
+      entry.incarnation = {kv.create_revision, kv.lease};
       read(decode_instance(*name, kv), entry.announced);
     } else {
       read(decode_override(kv), entry.decided);

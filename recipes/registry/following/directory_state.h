@@ -101,6 +101,7 @@ class DirectoryState {
     std::optional<InstanceOverride> decided{};
     std::int64_t revision = 0;
     std::int64_t written = 0;  // the revision of the instance's own key
+    Incarnation incarnation{};
     // Until then, perhaps only a backup says that it gets requests.
     Instant doubted_until = Instant::min();
 
