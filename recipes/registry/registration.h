@@ -31,8 +31,7 @@ enum class RegistrationState : std::uint8_t {
 // An instance that a Registry (registry.h) keeps registered. It moves, and does not copy. Its
 // destructor withdraws it, and waits up to a second for the store.
 //
-// Caveat: clients see every change with a delay, so keep serving until they have seen it. Set
-// `draining`, wait() until the store has it, serve for a few more seconds, and only then withdraw.
+// Caveat: clients see every change with a delay, so drain() before you stop serving.
 // An operator may have disabled the instance meanwhile; decided() reports that.
 //
 // Threads: all methods from any thread. But do not move or destroy the handle while another thread
@@ -79,6 +78,14 @@ class [[nodiscard]] Registration {
   Result<void> wait(std::stop_token stop = {}, std::optional<Instant> deadline = {});
   // The same with a handler; see session/handler.h.
   void async_wait(AsyncOptions options, Handler<void> done);
+
+  // Call this to shut down, while other threads go on serving. It sets `draining`, waits up to 4 s
+  // for the store, and then for `time`, in which the clients see the change. Then finish your open
+  // requests. The instance stays registered until you withdraw or destroy it.
+  //
+  // `cut_short` ends the drain early, so do not pass the token that has asked for the shut-down.
+  // Errors: cancelled; those of wait(), after `time` has passed all the same.
+  Result<void> drain(Timeout time = std::chrono::seconds(3), const std::stop_token& cut_short = {});
 
   // Removes the instance and waits until the store has done so. Errors: timed_out: there was no
   // answer in time; the removal is tried for as long as the Registry lives, and the key ends with

@@ -4,6 +4,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/stop.h"
 #include "conclave/machine/own_thread.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/registry_core.h"
@@ -172,6 +173,16 @@ void Registration::step_aside() {
 }
 Result<void> Registration::wait(std::stop_token stop, std::optional<Instant> deadline) {
   return machine::explain_early_timeout(core_->executor(), deadline, core_->wait(stop, deadline));
+}
+Result<void> Registration::drain(Timeout time, const std::stop_token& cut_short) {
+  if (Result<void> set = set_status(InstanceStatus::draining); !set) return set;
+  if (machine::is_own_thread(core_->executor())) return own_thread_error();
+  // Clients send new requests until the store has the new status, so the drain time begins then.
+  // The wait for the store is long enough to get past a silent member, even the Raft leader.
+  const std::chrono::seconds patience(time.length() > Duration::zero() ? 4 : 1);
+  Result<void> stored = core_->wait(cut_short, core_->executor().now() + patience);
+  if (!sleep_for(time.length(), cut_short)) return Error{Errc::cancelled, "the drain was stopped"};
+  return stored;
 }
 Result<void> Registration::withdraw(Timeout timeout) {
   Executor& executor = core_->executor();

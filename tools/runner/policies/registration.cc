@@ -1,12 +1,14 @@
 #include "conclave/runner/policies/registration.h"
 
 #include <algorithm>
+#include <atomic>
 #include <csignal>
 #include <optional>
 #include <string_view>
 #include <thread>
 #include <utility>
 
+#include "conclave/base/os/resources.h"
 #include "conclave/base/text/format.h"
 #include "conclave/registry/health_count.h"
 #include "conclave/registry/host_match.h"
@@ -44,7 +46,7 @@ class RegistrationPolicy {
     GuardedCommand* const command = supervisor_.command();
     std::jthread checks;
     if (check) checks = std::jthread([&](const std::stop_token& stop) { repeat(check, stop); });
-    Instant drained_at = Instant::max();  // set by the first signal
+    std::jthread drain;
     int asked_to_end = 0;
     for (;;) {
       if (const auto end = command != nullptr ? command->poll_end() : std::nullopt) {
@@ -55,26 +57,20 @@ class RegistrationPolicy {
         if (command != nullptr && (!asks_for_end(*signal) || *signal == SIGHUP)) {
           command->pass_signal(*signal);
         } else if (std::exchange(asked_to_end, *signal) != 0) {
-          drained_at = BootClock::now();  // a second signal ends the draining
+          drain.request_stop();  // a second signal ends the draining
+          is_drained_ = true;
         } else {
           checks = {};
-          begin_drain();
+          drain = begin_drain();
         }
       }
-      if (announces_until_ && (registration_.state() != RegistrationState::pending ||
-                               BootClock::now() >= *announces_until_)) {
-        drained_at = std::min(drained_at, BootClock::now() + drain_time_);
-        announces_until_.reset();
-      }
-      if (BootClock::now() >= drained_at) {
-        announces_until_.reset();
+      if (is_drained_.exchange(false)) {
         if (command == nullptr) return {};
         command->pass_signal(asked_to_end);
-        drained_at = Instant::max();
+        drain = {};
       }
       tell_state();
-      supervisor_.sleep(std::min<Duration>(200ms, drained_at - BootClock::now()),
-                        {command != nullptr ? command->fd() : -1});
+      supervisor_.sleep(drain.joinable() ? 10ms : 200ms, {command != nullptr ? command->fd() : -1});
     }
   }
 
@@ -111,13 +107,16 @@ class RegistrationPolicy {
     } while (sleep_for(pace_.interval, stop));
   }
 
-  // Clients send new requests until the store has the new status, so the drain time begins then.
-  // The wait for the store is long enough to get past a silent member, even the Raft leader.
-  void begin_drain() {
-    announces_until_ = BootClock::now() + (drain_time_.count() > 0 ? 4s : 1s);
-    static_cast<void>(registration_.set_status(InstanceStatus::draining));
+  std::jthread begin_drain() {
     if (drain_time_.count() > 0) tell(formatted("{} drains for {} ms", name_, drain_time_.count()));
-    static_cast<void>(registration_.wait({}, BootClock::now() + 1s));
+    const auto drain = [this](const std::stop_token& stop) {
+      static_cast<void>(registration_.drain(drain_time_, stop));  // tell_state() reports an outage
+      if (!stop.stop_requested()) is_drained_ = true;
+    };
+    std::jthread thread;
+    // Without a thread it drains here, and further signals have to wait.
+    if (!try_to_start([&] { thread = std::jthread(drain); })) drain({});
+    return thread;
   }
 
   // Reports each state once, and "pending" only if it lasts for 2 s.
@@ -152,7 +151,7 @@ class RegistrationPolicy {
   CheckOptions::Pace pace_;
   bool checks_address_;
   std::chrono::milliseconds drain_time_;
-  std::optional<Instant> announces_until_;  // set while the drain waits for the store
+  std::atomic<bool> is_drained_ = false;  // until COMMAND has got the signal
   RegistrationState told_ = RegistrationState::pending;
   std::optional<Instant> pending_since_;
   bool told_pending_ = false;
