@@ -1,10 +1,15 @@
 #include "conclave/registry/balancer.h"
 
 #include <algorithm>
+#include <array>
 #include <functional>
 #include <iterator>
 #include <map>
 #include <mutex>
+#include <optional>
+#include <ranges>
+#include <shared_mutex>
+#include <tuple>
 
 #include "conclave/base/digest.h"
 #include "conclave/base/os/random_seed.h"
@@ -84,21 +89,105 @@ void Pick::end() {
   load_.reset();
 }
 
-Balancer::Balancer(BalancerOptions options)
-    : options_(std::move(options)), random_(seed_of(options_)) {}
+namespace registry {
 
-Balancer::Pool& Balancer::pool_of(const std::string& service) {
+// The failures that were reported to a balancer. A pick reads only the atomics, until they change.
+struct ReportedFailures {
+  void expire(Instant now) {
+    if (now < next_expiry.load()) return;
+    const std::lock_guard lock(mutex);
+    const auto has_expired = [now](const auto& failure) { return failure.second <= now; };
+    if (std::erase_if(until, has_expired) > 0) ++version;
+    next_expiry = until.empty() ? Instant::max() : std::ranges::min(std::views::values(until));
+  }
+
+  std::shared_mutex mutex;
+  // Until when each reported instance is avoided, by its service, id and address.
+  std::map<std::tuple<std::string, std::string, std::string>, Instant> until;
+  std::atomic<std::uint64_t> version = 0;             // grows when `until` changes
+  std::atomic<Instant> next_expiry = Instant::max();  // no entry expires before this time
+};
+
+// The part of a balancer that serves one thread at a time. It has its cache lines to itself.
+class alignas(64) BalancerLane {
+ public:
+  BalancerLane(const BalancerOptions& options, std::size_t number, ReportedFailures& failures)
+      : options_(options), random_(seed_of(options) + number), failures_(failures) {}
+
+  Pick pick(const std::shared_ptr<const ServiceView>& service, std::string_view key,
+            std::span<const InstancePointer> tried);
+
+  std::mutex mutex;
+
+ private:
+  struct Candidate {
+    InstancePointer known;
+    std::shared_ptr<Pick::Load> load;
+    std::int64_t weights_up_to = 0;  // the cumulative weight, including this candidate's
+  };
+  struct RingPoint {
+    std::uint64_t place = 0;
+    std::size_t candidate = 0;
+  };
+  // The first `size` candidates of a pool.
+  struct Group {
+    std::size_t size = 0;
+    std::vector<RingPoint> ring;      // by place; built when it is first needed
+    std::optional<std::size_t> turn;  // for round_robin; see turn_of()
+  };
+  // Indexes of the candidates that a pick must not choose, in ascending order.
+  using Skipped = std::span<const std::size_t>;
+
+  // The state for one service.
+  struct Pool {
+    // The view that the fields below were built from. An idle lane must not keep it alive.
+    std::weak_ptr<const ServiceView> view;
+    const ServiceView* view_address = nullptr;
+    std::vector<Candidate> candidates;  // those of `preferred` come first
+    std::map<std::string_view, std::size_t> index_by_id;
+    Group preferred;  // the preferred zone, or all candidates if too little of it is available
+    Group all;
+    std::size_t zone_size = 0;  // the preferred zone's instances, including unavailable ones
+    std::vector<std::size_t> reported;   // indexes of candidates, in ascending order
+    std::vector<std::size_t> avoided;    // the part of `reported` that a first attempt skips
+    std::uint64_t failures_version = 0;  // the version that `avoided` was built from
+    std::shared_ptr<Pick::Load> under_way = std::make_shared<Pick::Load>(0);
+
+    std::vector<std::size_t> skipped_by_retry(std::span<const InstancePointer> tried) const;
+    Group& group_for(Skipped skipped);
+    std::int64_t total_weight(const Group& group, Skipped skipped) const;
+    void update_ring(Group& group, std::span<const Candidate> before) const;
+    std::size_t less_loaded(std::size_t one, std::size_t other) const;
+  };
+
+  Pool& pool_of(const std::string& service);
+  void prepare(Pool& pool, const std::shared_ptr<const ServiceView>& service);
+  std::size_t& turn_of(Group& group);
+  void find_avoided(Pool& pool) const;
+  std::size_t draw_by_weight(const Pool& pool, const Group& group, Skipped skipped);
+  std::size_t draw_rival(const Pool& pool, const Group& group, Skipped skipped, std::size_t first);
+  std::size_t choose(Pool& pool, std::string_view key, Skipped skipped);
+  std::size_t choose_on_ring(const Pool& pool, const Group& group, std::string_view key,
+                             Skipped skipped) const;
+
+  const BalancerOptions& options_;
+  Random random_;
+  ReportedFailures& failures_;
+  std::map<std::string, Pool> pools_;  // by the service's name
+};
+
+BalancerLane::Pool& BalancerLane::pool_of(const std::string& service) {
   if (const auto found = pools_.find(service); found != pools_.end()) return found->second;
-  // Services come and go. A view that only this balancer keeps would have to be rebuilt anyway.
+  // Services come and go. The pool of a view that is gone would have to be rebuilt anyway.
   if (pools_.size() >= kPoolsAlwaysKept) {
     std::erase_if(pools_, [](const auto& entry) {
-      return entry.second.view.use_count() == 1 && *entry.second.under_way == 0;
+      return entry.second.view.expired() && *entry.second.under_way == 0;
     });
   }
   return pools_[service];
 }
 
-void Balancer::prepare(Pool& pool, const std::shared_ptr<const ServiceView>& service) {
+void BalancerLane::prepare(Pool& pool, const std::shared_ptr<const ServiceView>& service) {
   const auto is_in_zone = [this](const InstancePointer& known) {
     return known->instance.zone == options_.zone;
   };
@@ -155,38 +244,24 @@ void Balancer::prepare(Pool& pool, const std::shared_ptr<const ServiceView>& ser
     if (!group->ring.empty()) pool.update_ring(*group, candidates);
   }
   pool.view = service;
-  find_avoided(pool);
+  pool.view_address = service.get();
+  if (!pool.candidates.empty()) find_avoided(pool);
 }
 
 // A group starts at a random instance, so that gateways that start together spread their requests.
-std::size_t& Balancer::turn_of(Group& group) {
+std::size_t& BalancerLane::turn_of(Group& group) {
   if (!group.turn) group.turn = random_.below(group.size);
   return *group.turn;
 }
 
-void Balancer::report_failure(const Instance& instance, Instant now) {
-  expire_failures(now);
-  const Instant until = Timeout(options_.avoid_for).deadline_from(now);
-  failures_.insert_or_assign({instance.service, instance.id, instance.address}, until);
-  ++failures_version_;
-  next_expiry_ = std::min(next_expiry_, until);
-}
-
-void Balancer::expire_failures(Instant now) {
-  if (now < next_expiry_) return;
-  const auto has_expired = [now](const auto& failure) { return failure.second <= now; };
-  if (std::erase_if(failures_, has_expired) > 0) ++failures_version_;
-  next_expiry_ = Instant::max();
-  for (const auto& [instance, until] : failures_) next_expiry_ = std::min(next_expiry_, until);
-}
-
-void Balancer::find_avoided(Pool& pool) const {
+void BalancerLane::find_avoided(Pool& pool) const {
   pool.reported.clear();
   pool.avoided.clear();
-  pool.failures_version = failures_version_;
-  const std::string& name = pool.view->instances().front()->instance.service;
+  const std::shared_lock lock(failures_.mutex);
+  pool.failures_version = failures_.version;
+  const std::string& name = pool.candidates.front().known->instance.service;
   std::vector<std::pair<Instant, std::size_t>> latest_first;
-  for (auto at = failures_.lower_bound({name, "", ""}); at != failures_.end(); ++at) {
+  for (auto at = failures_.until.lower_bound({name, "", ""}); at != failures_.until.end(); ++at) {
     const auto& [service, id, address] = at->first;
     if (service != name) break;
     const auto found = pool.index_by_id.find(id);
@@ -213,7 +288,7 @@ void Balancer::find_avoided(Pool& pool) const {
 }
 
 // The result always leaves at least one candidate.
-std::vector<std::size_t> Balancer::Pool::skipped_by_retry(
+std::vector<std::size_t> BalancerLane::Pool::skipped_by_retry(
     std::span<const InstancePointer> tried) const {
   std::vector<std::size_t> indexes;
   for (const InstancePointer& one : tried) {
@@ -230,20 +305,20 @@ std::vector<std::size_t> Balancer::Pool::skipped_by_retry(
 }
 
 // Returns the preferred zone if at least half of its instances are left, and otherwise all zones.
-Balancer::Group& Balancer::Pool::group_for(Skipped skipped) {
+BalancerLane::Group& BalancerLane::Pool::group_for(Skipped skipped) {
   const std::size_t left = preferred.size - indexes_below(skipped, preferred.size).size();
   const bool is_only_zone = preferred.size == all.size;
   return is_only_zone || zone_suffices(left, zone_size) ? preferred : all;
 }
 
-std::int64_t Balancer::Pool::total_weight(const Group& group, Skipped skipped) const {
+std::int64_t BalancerLane::Pool::total_weight(const Group& group, Skipped skipped) const {
   std::int64_t total = candidates[group.size - 1].weights_up_to;
   for (const std::size_t index : skipped) total -= candidates[index].known->instance.weight;
   return total;
 }
 
 // The ring refers to the candidates `before`. Only new or reweighted instances get new points.
-void Balancer::Pool::update_ring(Group& group, std::span<const Candidate> before) const {
+void BalancerLane::Pool::update_ring(Group& group, std::span<const Candidate> before) const {
   const std::size_t gone = group.size;
   std::vector<std::size_t> new_index;
   for (const Candidate& old : before) {
@@ -272,7 +347,7 @@ void Balancer::Pool::update_ring(Group& group, std::span<const Candidate> before
   std::ranges::inplace_merge(group.ring, group.ring.begin() + kept, {}, &RingPoint::place);
 }
 
-std::size_t Balancer::draw_by_weight(const Pool& pool, const Group& group, Skipped skipped) {
+std::size_t BalancerLane::draw_by_weight(const Pool& pool, const Group& group, Skipped skipped) {
   auto drawn = static_cast<std::int64_t>(
       random_.below(static_cast<std::uint64_t>(pool.total_weight(group, skipped))));
   // The cumulative weights include the skipped candidates, so the number steps over their ranges.
@@ -287,7 +362,7 @@ std::size_t Balancer::draw_by_weight(const Pool& pool, const Group& group, Skipp
 }
 
 // Draws another instance than `first`. Returns `first` if there is no rival worth a comparison.
-std::size_t Balancer::draw_rival(const Pool& pool, const Group& group, Skipped skipped,
+std::size_t BalancerLane::draw_rival(const Pool& pool, const Group& group, Skipped skipped,
                                  std::size_t first) {
   if (skipped.size() + 1 == group.size) return first;
   std::vector<std::size_t> with_first(skipped.begin(), skipped.end());
@@ -304,7 +379,7 @@ std::size_t Balancer::draw_rival(const Pool& pool, const Group& group, Skipped s
   return has_room ? rival : first;
 }
 
-std::size_t Balancer::Pool::less_loaded(std::size_t one, std::size_t other) const {
+std::size_t BalancerLane::Pool::less_loaded(std::size_t one, std::size_t other) const {
   const auto load_for = [&](std::size_t candidate, std::size_t weight_of) {
     return candidates[candidate].load->load(std::memory_order_relaxed) *
            candidates[weight_of].known->instance.weight;
@@ -312,7 +387,7 @@ std::size_t Balancer::Pool::less_loaded(std::size_t one, std::size_t other) cons
   return load_for(one, other) <= load_for(other, one) ? one : other;
 }
 
-std::size_t Balancer::choose(Pool& pool, std::string_view key, Skipped skipped) {
+std::size_t BalancerLane::choose(Pool& pool, std::string_view key, Skipped skipped) {
   Group& group = pool.group_for(skipped);
   skipped = indexes_below(skipped, group.size);
   switch (options_.policy) {
@@ -334,7 +409,7 @@ std::size_t Balancer::choose(Pool& pool, std::string_view key, Skipped skipped) 
   return draw_by_weight(pool, group, skipped);
 }
 
-std::size_t Balancer::choose_on_ring(const Pool& pool, const Group& group, std::string_view key,
+std::size_t BalancerLane::choose_on_ring(const Pool& pool, const Group& group, std::string_view key,
                                      Skipped skipped) const {
   // The count includes the request that is being placed.
   const std::int64_t under_way = pool.under_way->load(std::memory_order_relaxed) + 1;
@@ -356,23 +431,78 @@ std::size_t Balancer::choose_on_ring(const Pool& pool, const Group& group, std::
   return second_choice;
 }
 
+Pick BalancerLane::pick(const std::shared_ptr<const ServiceView>& service, std::string_view key,
+                        std::span<const InstancePointer> tried) {
+  Pool& pool = pool_of(service->instances().front()->instance.service);
+  if (service.get() != pool.view_address || pool.view.expired()) prepare(pool, service);
+  if (pool.candidates.empty()) return {};
+  if (pool.failures_version != failures_.version) find_avoided(pool);
+  const std::size_t chosen = tried.empty() ? choose(pool, key, pool.avoided)
+                                           : choose(pool, key, pool.skipped_by_retry(tried));
+  return {pool.candidates[chosen].known, pool.candidates[chosen].load, pool.under_way};
+}
+
+}  // namespace registry
+
+struct Balancer::State {
+  static constexpr std::size_t kLanes = 64;
+
+  registry::BalancerLane& lane(std::size_t number) {
+    std::call_once(made.at(number), [this, number] {
+      lanes.at(number) = std::make_unique<registry::BalancerLane>(options, number, failures);
+    });
+    return *lanes.at(number);
+  }
+
+  BalancerOptions options;
+  registry::ReportedFailures failures{};
+  std::array<std::once_flag, kLanes> made{};
+  std::array<std::unique_ptr<registry::BalancerLane>, kLanes> lanes{};
+};
+
+Balancer::Balancer(BalancerOptions options) : state_(std::make_unique<State>(std::move(options))) {}
+Balancer::Balancer(const Balancer& other) : Balancer(other.state_->options) {
+  const std::shared_lock lock(other.state_->failures.mutex);
+  state_->failures.until = other.state_->failures.until;
+  state_->failures.next_expiry = other.state_->failures.next_expiry.load();
+}
+Balancer::Balancer(Balancer&&) noexcept = default;
+Balancer& Balancer::operator=(Balancer other) noexcept {
+  state_ = std::move(other.state_);
+  return *this;
+}
+Balancer::~Balancer() = default;
+
+void Balancer::report_failure(const Instance& instance, Instant now) {
+  registry::ReportedFailures& failures = state_->failures;
+  failures.expire(now);
+  const Instant until = Timeout(state_->options.avoid_for).deadline_from(now);
+  const std::lock_guard lock(failures.mutex);
+  failures.until.insert_or_assign({instance.service, instance.id, instance.address}, until);
+  ++failures.version;
+  failures.next_expiry = std::min(failures.next_expiry.load(), until);
+}
+
 Pick Balancer::pick(const std::shared_ptr<const ServiceView>& service, std::string_view key,
                     std::span<const InstancePointer> tried) {
   // The time matters only for reported failures, so most picks need not read the clock.
-  return pick_at(failures_.empty() ? Instant() : BootClock::now(), service, key, tried);
+  const bool may_expire = state_->failures.next_expiry.load() != Instant::max();
+  return pick_at(may_expire ? BootClock::now() : Instant(), service, key, tried);
 }
 
 Pick Balancer::pick_at(Instant now, const std::shared_ptr<const ServiceView>& service,
                        std::string_view key, std::span<const InstancePointer> tried) {
   if (service->instances().empty()) return {};
-  expire_failures(now);
-  Pool& pool = pool_of(service->instances().front()->instance.service);
-  if (service != pool.view) prepare(pool, service);
-  if (pool.candidates.empty()) return {};
-  if (pool.failures_version != failures_version_) find_avoided(pool);
-  const std::size_t chosen = tried.empty() ? choose(pool, key, pool.avoided)
-                                           : choose(pool, key, pool.skipped_by_retry(tried));
-  return {pool.candidates[chosen].known, pool.candidates[chosen].load, pool.under_way};
+  state_->failures.expire(now);
+  // A thread stays in its lane until it finds another thread there. So threads that never pick at
+  // the same time all use the first lane, and a seed gives them the same picks as one thread.
+  thread_local std::size_t number = 0;
+  for (std::size_t attempt = 1;; ++attempt, number = (number + 1) % State::kLanes) {
+    registry::BalancerLane& lane = state_->lane(number);
+    std::unique_lock lock(lane.mutex, std::try_to_lock);
+    if (!lock && attempt == State::kLanes) lock.lock();
+    if (lock) return lane.pick(service, key, tried);
+  }
 }
 
 }  // namespace conclave

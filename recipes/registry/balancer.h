@@ -3,14 +3,10 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <map>
 #include <memory>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
-#include <tuple>
-#include <utility>
 #include <vector>
 
 #include "conclave/base/clock.h"
@@ -19,6 +15,10 @@
 #include "conclave/registry/directory_view.h"
 
 namespace conclave {
+
+namespace registry {
+class BalancerLane;
+}
 
 enum class BalancePolicy : std::uint8_t {
   round_robin,  // each in its turn, whatever its weight
@@ -66,7 +66,7 @@ class [[nodiscard]] Pick {
   const InstancePointer& known() const CONCLAVE_LIFETIME_BOUND { return known_; }
 
  private:
-  friend class Balancer;
+  friend class registry::BalancerLane;
   using Load = std::atomic<std::int64_t>;
   Pick(InstancePointer known, std::shared_ptr<Load> load, std::shared_ptr<Load> all);
   void end();
@@ -79,12 +79,13 @@ class [[nodiscard]] Pick {
 
 // Chooses the instance for each request. One Balancer can serve any number of services.
 //
-// Not thread-safe: give each thread a Balancer of its own. The least_loaded balancers of a process
-// count their requests together, for each instance with the same service, id and address. With
-// consistent_hash, a balancer counts only the requests that it has placed itself. Every balancer
-// knows only the failures that were reported to it.
+// Threads: any. Share one Balancer, so that a failure that one thread reports spares all others.
+// Threads that pick at the same time do not wait for each other. They are spread over up to 64
+// groups, each with its own turn for round_robin and its own count of requests for consistent_hash.
+// The least_loaded balancers of a process count their requests together, for each instance with the
+// same service, id and address.
 //
-//   DirectoryReader reader(directory);
+//   DirectoryReader reader(directory);  // one for each thread
 //   Balancer balancer({.policy = BalancePolicy::least_loaded, .zone = "rack-7"});
 //   Pick backend = balancer.pick(reader.view()->service("web"));
 //   if (!backend) return answer_503();
@@ -92,6 +93,11 @@ class [[nodiscard]] Pick {
 class Balancer {
  public:
   explicit Balancer(BalancerOptions options = {});
+  // A copy starts with the same options and failures, and is independent from then on.
+  Balancer(const Balancer& other);
+  Balancer(Balancer&& other) noexcept;
+  Balancer& operator=(Balancer other) noexcept;
+  ~Balancer();
 
   // Costs O(1) or O(log n), and O(n log n) when the view has changed since the last call. Each
   // tried or avoided instance adds a little. Only consistent_hash uses `key`.
@@ -115,62 +121,8 @@ class Balancer {
   void report_failure(const Instance& instance, Instant now = BootClock::now());
 
  private:
-  struct Candidate {
-    InstancePointer known;
-    std::shared_ptr<Pick::Load> load;
-    std::int64_t weights_up_to = 0;  // the cumulative weight, including this candidate's
-  };
-  struct RingPoint {
-    std::uint64_t place = 0;
-    std::size_t candidate = 0;
-  };
-  // The first `size` candidates of a pool.
-  struct Group {
-    std::size_t size = 0;
-    std::vector<RingPoint> ring;      // by place; built when it is first needed
-    std::optional<std::size_t> turn;  // for round_robin; see turn_of()
-  };
-  // Indexes of the candidates that a pick must not choose, in ascending order.
-  using Skipped = std::span<const std::size_t>;
-
-  // The state for one service.
-  struct Pool {
-    std::shared_ptr<const ServiceView> view;  // the view that the fields below were built from
-    std::vector<Candidate> candidates;        // those of `preferred` come first
-    std::map<std::string_view, std::size_t> index_by_id;
-    Group preferred;  // the preferred zone, or all candidates if too little of it is available
-    Group all;
-    std::size_t zone_size = 0;  // the preferred zone's instances, including unavailable ones
-    std::vector<std::size_t> reported;   // indexes of candidates, in ascending order
-    std::vector<std::size_t> avoided;    // the part of `reported` that a first attempt skips
-    std::uint64_t failures_version = 0;  // the version that `avoided` was built from
-    std::shared_ptr<Pick::Load> under_way = std::make_shared<Pick::Load>(0);
-
-    std::vector<std::size_t> skipped_by_retry(std::span<const InstancePointer> tried) const;
-    Group& group_for(Skipped skipped);
-    std::int64_t total_weight(const Group& group, Skipped skipped) const;
-    void update_ring(Group& group, std::span<const Candidate> before) const;
-    std::size_t less_loaded(std::size_t one, std::size_t other) const;
-  };
-
-  Pool& pool_of(const std::string& service);
-  void prepare(Pool& pool, const std::shared_ptr<const ServiceView>& service);
-  std::size_t& turn_of(Group& group);
-  void expire_failures(Instant now);
-  void find_avoided(Pool& pool) const;
-  std::size_t draw_by_weight(const Pool& pool, const Group& group, Skipped skipped);
-  std::size_t draw_rival(const Pool& pool, const Group& group, Skipped skipped, std::size_t first);
-  std::size_t choose(Pool& pool, std::string_view key, Skipped skipped);
-  std::size_t choose_on_ring(const Pool& pool, const Group& group, std::string_view key,
-                             Skipped skipped) const;
-
-  BalancerOptions options_;
-  Random random_;
-  std::map<std::string, Pool> pools_;  // by the service's name
-  // Until when each reported instance is avoided, by its service, id and address.
-  std::map<std::tuple<std::string, std::string, std::string>, Instant> failures_;
-  std::uint64_t failures_version_ = 0;    // grows when failures_ changes
-  Instant next_expiry_ = Instant::max();  // no entry of failures_ expires before this time
+  struct State;
+  std::unique_ptr<State> state_;
 };
 
 }  // namespace conclave
