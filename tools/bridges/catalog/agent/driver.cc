@@ -14,12 +14,12 @@
 
 #include "conclave/base/os/condition_variable.h"
 #include "conclave/base/os/file.h"
+#include "conclave/base/os/host_identity.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/resolver.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/text.h"
-#include "conclave/failover/host/machine_identity.h"
 #include "conclave/http/thread_pool.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
@@ -264,7 +264,7 @@ Result<std::unique_ptr<AgentDriver>> AgentDriver::start(Store& store, const Agen
   const Result<std::string> boot_id = read_file("/proc/sys/kernel/random/boot_id");
   AgentConfig config{.host = options.host.empty() ? only_own_address() : options.host,
                      .boot_id = boot_id ? std::string(trimmed(*boot_id)) : "",
-                     .machine = election::MachineIdentity::of_this_process().machine,
+                     .machine = MachineIdentity::of_this_process().machine,
                      .own_hosts = local_hosts()};
   config.draining_time += options.drain;
   auto agent = std::make_unique<RunningAgent>(store, *session, std::move(config),
