@@ -378,6 +378,35 @@ TEST_F(DnsZoneTest, FollowsChanges) {
   EXPECT_THAT(ask("web.example.internal", LDNS_RR_TYPE_A), ElementsAre("no such name"));
 }
 
+TEST_F(DnsZoneTest, ANameStaysWithItsService) {
+  std::vector<std::string> warnings;
+  const auto warn = [&warnings](const std::string& line) { warnings.push_back(line); };
+  zone_ = DnsZone({.domain = "example.internal", .on_clash = warn}, 1);
+  const std::vector<std::string> all{"a-b", "a.b", "a/b"};
+  const auto answer_with = [&](const std::vector<int>& running) {
+    DirectoryView::Services services;
+    for (const int i : running) {
+      services[all.at(static_cast<std::size_t>(i))] =
+          std::make_shared<const ServiceView>(std::vector{web_instance(i)});
+    }
+    zone_.show(std::make_shared<const DirectoryView>(9, services, std::vector<std::string>()),
+               now_);
+    return ask("a-b.example.internal", LDNS_RR_TYPE_A).at(0);
+  };
+  EXPECT_EQ(answer_with({2}), "A 10.0.0.2");
+  EXPECT_EQ(answer_with({1, 2}), "A 10.0.0.2");
+  EXPECT_THAT(warnings, ElementsAre(::testing::HasSubstr("a/b and a.b")));
+  EXPECT_EQ(answer_with({1}), "no such name");
+  EXPECT_EQ(answer_with({1, 2}), "A 10.0.0.2");
+  EXPECT_EQ(answer_with({0, 1, 2}), "A 10.0.0.0");
+  EXPECT_THAT(ask("h10002.a-b.example.internal", LDNS_RR_TYPE_A), ElementsAre("no such name"));
+  EXPECT_EQ(answer_with({}), "no such name");
+  EXPECT_EQ(answer_with({1}), "no such name");
+  EXPECT_EQ(answer_with({}), "no such name");
+  now_ += std::chrono::hours(25);
+  EXPECT_EQ(answer_with({1}), "A 10.0.0.1");
+}
+
 TEST_F(DnsZoneTest, ATargetOutlastsItsSrvRecord) {
   using enum InstanceStatus;
   const auto no_name = ElementsAre("no such name");

@@ -29,11 +29,12 @@ Result<std::vector<std::string>> ips_of(const HostLookups::Answer& answer) {
   return ips;
 }
 
-// Keeps `hosts`, which `mutex` guards, up to date until a stop is requested. Stops `starting` once
+// Keeps `zone`, which `mutex` guards, up to date until a stop is requested. Stops `starting` once
 // the first names have their answers.
-void look_up_hosts(const Directory& directory, HostAddresses& hosts, std::mutex& mutex,
+void look_up_hosts(const Directory& directory, DnsZone& zone, std::mutex& mutex,
                    const http::OperatorLog& log, std::stop_source& starting,
                    const std::stop_token& stop) {
+  HostAddresses& hosts = zone.hosts();
   HostLookups lookups;
   auto seen = std::make_shared<const DirectoryView>(0, DirectoryView::Services(),
                                                     std::vector<std::string>());
@@ -42,6 +43,8 @@ void look_up_hosts(const Directory& directory, HostAddresses& hosts, std::mutex&
     const std::vector<InstanceChange> news = changes(*before, *seen);
     std::vector<std::string> lost;
     std::unique_lock lock(mutex);
+    // The zone must learn which service has come first, even if nobody asks.
+    zone.show(directory.view(), BootClock::now());
     hosts.apply(news);
     for (const HostLookups::Answer& answer : lookups.take_answers()) {
       if (hosts.on_lookup(answer.at, answer.host, ips_of(answer))) lost.push_back(answer.host);
@@ -86,11 +89,12 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
                  formatted("no such address is known in .{}, and --domain is {}",
                            name.substr(name.rfind('.') + 1), options.zone.domain));
   };
+  zone_options.on_clash = options.log.warn;
   DnsZone zone(zone_options, random_seed());
   std::mutex mutex;  // for the zone
   std::stop_source starting;
   const std::jthread finder([&](const std::stop_token& end) {
-    look_up_hosts(source.directory(), zone.hosts(), mutex, options.log, starting, end);
+    look_up_hosts(source.directory(), zone, mutex, options.log, starting, end);
   });
   sleep_for(std::chrono::seconds(1), starting.get_token());
   DirectoryReader reader(source.directory());

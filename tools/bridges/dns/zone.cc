@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
+#include <tuple>
 #include <utility>
 
 #include <ldns/ldns.h>
@@ -31,6 +32,7 @@ constexpr std::size_t kQueryBytesMax = 1232;
 constexpr std::uint8_t kCompressedLabelsMax = 16;
 // Some clients use an SRV record for a little longer than its TTL.
 constexpr std::chrono::seconds kTargetGrace(5);
+constexpr std::chrono::hours kLabelReservation(24);
 // HAProxy divides the weight of an SRV record by this. But after a failure, nginx takes as many
 // requests to trust a server again as its weight says. So weights are the smallest multiples of
 // this that have the right ratios.
@@ -145,7 +147,7 @@ class DnsZone::Reply {
     for (const std::string& name : zone_.options_.name_servers) {
       ldns_rdf* const server = name_data(name);
       WireRecord record = make(name_data(zone_.options_.domain), LDNS_RR_TYPE_NS, {server});
-      if (name == own && !zone_.services_.contains("ns")) {
+      if (name == own && zone_.find("ns") == nullptr) {
         for (const std::string& address : zone_.options_.own_addresses) {
           add_additional(make_address(server, address));
         }
@@ -347,31 +349,43 @@ DnsZone::DnsZone(DnsOptions options, std::uint64_t seed)
 void DnsZone::show(const std::shared_ptr<const DirectoryView>& view, Instant now) {
   now_ = now;
   if (view == view_) return;
-  const Duration grace = std::chrono::seconds(options_.ttl_seconds) + kTargetGrace;
+  std::erase_if(services_, [now](const auto& one) {
+    return one.second.names.empty() && now - one.second.changed_at > kLabelReservation;
+  });
   const DirectoryView none(0, {}, {});
   for (const std::string& name : changed_services(view_ ? *view_ : none, *view)) {
     const bool exists = !view->service(name)->instances().empty();
-    for (const std::string& label : labels_of_service(name)) {
-      const auto at =
-          services_.try_emplace(label, Service{{}, ServiceRecords(options_.zone, grace)}).first;
-      if (exists) {
-        at->second.names.insert(name);
-      } else {
-        at->second.names.erase(name);
-      }
-      if (at->second.names.empty()) services_.erase(at);
-    }
+    for (const std::string& label : labels_of_service(name)) update_label(label, name, exists);
   }
   view_ = view;
+}
+
+void DnsZone::update_label(const std::string& label, const std::string& name, bool exists) {
+  if (!exists && !services_.contains(label)) return;
+  const ServiceRecords empty(options_.zone,
+                             std::chrono::seconds(options_.ttl_seconds) + kTargetGrace);
+  auto& [names, records, owner, changed_at] =
+      services_.try_emplace(label, Service{{}, empty, name}).first->second;
+  changed_at = now_;
+  if (!exists) {
+    if (names.erase(name) > 0 && name == owner) records = empty;
+  } else if (names.insert(name).second && name != owner) {
+    const std::string first = owner;
+    if (name == label) std::tie(owner, records) = std::tie(name, empty);
+    if (!options_.on_clash || (name == label && !names.contains(first))) return;
+    options_.on_clash(printable(formatted(
+        "the services {} and {} have the same DNS name, {}, which leads only to {}; rename one",
+        first, name, label, owner)));
+  }
 }
 
 ServiceRecords* DnsZone::find(std::string_view label) {
   const auto found = services_.find(label);
   if (found == services_.end()) return nullptr;
-  // Services with one label must not get each other's requests.
-  auto& [names, records] = found->second;
-  records.show(view_->service(names.contains(found->first) ? found->first : *names.begin()), now_);
-  return &records;
+  Service& service = found->second;
+  if (!service.names.contains(service.owner)) return nullptr;
+  service.records.show(view_->service(service.owner), now_);
+  return &service.records;
 }
 
 void DnsZone::add_service_records(Reply& reply, const RecordRing& records, const std::string& label,

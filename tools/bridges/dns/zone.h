@@ -39,6 +39,8 @@ struct DnsOptions {
   bool may_ask_itself = false;
   // If set, this is called with the queried name when a query is refused for lack of an address.
   std::function<void(const std::string& name)> on_refused{};
+  // If set, this is called with a warning when a service arrives whose DNS name is taken.
+  std::function<void(const std::string& line)> on_clash{};
   // If true, SRV weights are not scaled per service, so they can be compared across services.
   bool has_absolute_weights = false;
 
@@ -64,6 +66,9 @@ struct DnsOptions {
 // gets a CNAME, to a random instance, only if all its instances have host names. Otherwise the
 // service's A and AAAA records include the addresses of those hosts.
 //
+// Services with the same DNS name must not get each other's requests. The name belongs to the
+// service that is spelled exactly so, or else to the first, until a day after all of them are gone.
+//
 // The class is pure, except that it shuffles the records. It is not thread-safe.
 class DnsZone {
  public:
@@ -85,9 +90,12 @@ class DnsZone {
   struct Service {
     std::set<std::string> names;  // the service names with this label, such as "my_app", "my-app"
     ServiceRecords records;       // the DNS records, which are updated only when a query needs them
+    std::string owner{};          // the only service to which the label leads; it may be gone
+    Instant changed_at{};
   };
   class Reply;
 
+  void update_label(const std::string& label, const std::string& name, bool exists);
   void add_service_records(Reply& reply, const RecordRing& records, const std::string& label,
                            bool may_be_alias, std::string_view client);
   // Returns the current records of the service with this DNS label, or nullptr if it is unknown.
