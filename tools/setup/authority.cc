@@ -12,6 +12,7 @@
 #include <openssl/x509v3.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/os/file.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/pem.h"
@@ -231,6 +232,14 @@ bool share_authority(const std::string& one, const std::string& other) {
   const tls::Chain some = tls::certificates_in(one);
   const auto is_same = [](const auto& a, const auto& b) { return X509_cmp(a.get(), b.get()) == 0; };
   return std::ranges::find_first_of(some, tls::certificates_in(other), is_same) != some.end();
+}
+
+std::string installed_client(const std::string& ca_path, const std::string& certificate_path) {
+  const auto name_in = [](const auto& path) {
+    return tls::common_name(read_file(path).value_or(""));
+  };
+  if (!certificate_path.ends_with("/etc/conclave/client.pem")) return "";
+  return name_in(ca_path) == kAuthorityName ? name_in(certificate_path) : "";
 }
 
 }  // namespace conclave::setup

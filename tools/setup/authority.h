@@ -48,5 +48,7 @@ Result<std::string> crl_of(const KeyPair& authority, const std::vector<std::stri
 bool is_issued_by(const std::string& authority, const KeyPair& pair, const std::string& name,
                   const std::string& host);
 bool share_authority(const std::string& one, const std::string& other);
+// Returns the name of the client if `setup install` has written the files at these paths, or "".
+std::string installed_client(const std::string& ca_path, const std::string& certificate_path);
 
 }  // namespace conclave::setup

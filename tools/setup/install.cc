@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
+#include <iostream>
 #include <thread>
 #include <utility>
 
@@ -130,7 +131,8 @@ void warn_of_authority_key(const std::string& file) {
 }  // namespace
 
 Result<Bundle> read_bundle(const std::string& path) {
-  const Result<std::string> bytes = read_file(path, kParsedBytesMax);
+  const Result<std::string> bytes =
+      path == "-" ? read_limited(std::cin) : read_file(path, kParsedBytesMax);
   return bytes ? Bundle::decode(*bytes) : bytes.error();
 }
 
@@ -175,12 +177,13 @@ Result<MachineFacts> gather_facts(const Bundle* bundle, const std::filesystem::p
 }
 
 Result<void> install(const InstallOptions& options) {
-  const std::string& path = options.bundle_path;
+  const bool is_piped = options.bundle_path == "-";
+  const std::string path = is_piped ? "the bundle" : options.bundle_path;
   const bool is_dry_run = options.is_dry_run;
   const auto refused = [&](const Error& error) {
     return Error{Errc::refused, path + " is not installed: " + error.message};
   };
-  const Result<Bundle> bundle = read_bundle(path);
+  const Result<Bundle> bundle = read_bundle(options.bundle_path);
   if (!bundle) return refused(bundle.error());
   Result<MachineFacts> machine = gather_facts(&*bundle, options.root);
   if (!machine)
@@ -197,7 +200,8 @@ Result<void> install(const InstallOptions& options) {
   if (Result<void> done = carry_out(*changes, is_dry_run, machine->data_directory());
       !done || is_dry_run)
     return done;
-  tell(false, "The bundle has a private key, so delete " + path + " when you are done.");
+  if (!is_piped)
+    tell(false, "The bundle has a private key, so delete " + path + " when you are done.");
   if (!is_member) {
     const char* const stem = bundle->kind == Bundle::Kind::client ? "client" : kAdministratorName;
     return try_client(*bundle,

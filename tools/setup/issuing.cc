@@ -1,7 +1,10 @@
 #include "conclave/setup/issuing.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
+
+#include <unistd.h>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
@@ -81,6 +84,14 @@ Result<void> settle_members(Issuer& issuer, const std::vector<Member>& named, bo
   if (named.empty() || named == issuer.site.members) return {};
   if (is_for_restore)
     return refusal("the cluster still answers; stop its members before you restore it elsewhere");
+  if (!client && !issuer.site.has_changed) {
+    return refusal(formatted(
+        "{0} has other members, whose cluster does not answer. If it has never run, as after a "
+        "typing mistake, delete {0}/cluster and repeat this command; then install the new bundles, "
+        "and restart any member that waits. Otherwise add --for-restore if that cluster is gone, "
+        "or name another --dir for a new one",
+        issuer.directory.string()));
+  }
   return refusal(
       issuer.directory.string() +
       " belongs to a cluster with other members. Use conclave setup member or conclave setup "
@@ -105,6 +116,74 @@ Result<void> make_authority_file_public(Issuer& issuer) {
   changes.emplace_back(
       WriteFile{.path = certificate, .text = certificates_of(text), .replaces_link = true});
   return issuer.write(changes);
+}
+
+Result<void> admit_client(Issuer& issuer, Client& client, const IssuingOptions& options,
+                          const std::string& name, const WantedRights& wanted) {
+  const std::optional<Bundle> former = issuer.read_bundle(Bundle::Kind::client, name);
+  const std::optional<std::string> key_namespace =
+      former && !options.changes_namespace ? former->key_namespace : options.key_namespace;
+  const std::string prefix = key_namespace.value_or("");
+  if (former && former->key_namespace.value_or("") != prefix) {
+    const std::string change =
+        formatted("{} would move from the namespace {} to {}", name,
+                  shell_word(former->key_namespace.value_or("")), shell_word(prefix));
+    if (!wanted)
+      return refusal(change + "; if you mean that, say with --for what it will run there");
+    remark("warning: with this bundle, " + change + "; it keeps its former rights");
+  }
+  if (!prefix.empty() && (!former || !options.is_only_if_needed))
+    tell(options.is_dry_run, "use the namespace " + prefix);
+  const auto found = roles_of(client, name);
+  if (!found) return found.error();
+  const std::optional<std::vector<std::string>>& roles = *found;
+  if (!roles && !wanted)
+    return invalid(name + " is new, so say what it will run, such as --for 'lock deploy'");
+  if (roles && std::ranges::count(*roles, kAdministratorName) > 0)
+    return refusal("the user " + name + " is an administrator; choose another name");
+  // On etcd, only the lack of a user keeps a revoked key from working.
+  const bool must_hold = !roles && !options.is_crl_installed;
+  if (Result<void> good = check_revocation_holds(issuer, client, name, must_hold); !good)
+    return good;
+  if (Result<void> on = ensure_authentication(issuer, client, options); !on) return on;
+
+  Result<std::vector<Right>> rights =
+      give_rights(issuer, client, name, roles, wanted ? wanted(prefix) : std::vector<Right>());
+  if (!rights) return rights.error();
+  if (!roles && has_unrevoked_login(name, issuer.record, issuer.revocations)) {
+    remark(formatted(
+        "warning: the earlier certificates of {} are still valid, and have these rights too. If "
+        "that was another machine, repeat this command after: conclave setup revoke {}",
+        name, name));
+  }
+  return issuer.write_bundle(Bundle::Kind::client, name, *std::move(rights),
+                             /*needs_new_key=*/false, key_namespace);
+}
+
+// Returns the latest certificate of each member and client, and that of the administrator's bundle.
+std::map<std::pair<Bundle::Kind, std::string>, std::string> machine_certificates(
+    const Issuer& issuer) {
+  using enum Bundle::Kind;
+  std::map<std::pair<Bundle::Kind, std::string>, std::string> latest;
+  for (const auto& [machine, text, facts] : issuer.record) {
+    const auto kind = facts.name == kMemberName       ? member
+                      : machine == kAdministratorName ? administrator
+                                                      : client;
+    if (kind == member && issuer.site.find(machine) == nullptr) continue;
+    if (const std::optional<Bundle> bundle = issuer.read_bundle(kind, machine)) {
+      latest[{kind, machine}] = bundle->own.certificate;
+    } else if (kind != administrator) {
+      // Somebody has deleted the bundle.
+      std::string& kept = latest[{kind, machine}];
+      if (facts.not_before >= tls::validity_of_chain(kept).not_before) kept = text;
+    }
+  }
+  return latest;
+}
+
+bool is_revoked(const Issuer& issuer, const std::string& certificate) {
+  const std::optional<tls::CertificateFacts> facts = tls::facts_in(certificate);
+  return facts && !issuer.revocations.covering(*facts).empty();
 }
 
 }  // namespace
@@ -177,54 +256,22 @@ Result<void> set_up_certificate(const IssuingOptions& options,
   return issuer->finish(done, "");
 }
 
-Result<void> set_up_client(const IssuingOptions& options, const std::string& name,
-                           const WantedRights& wanted) {
-  if (Result<void> good = check_name(name); !good) return good;
-  if (lower_cased(name) == kAdministratorName || lower_cased(name) == kMemberName)
-    return invalid("the name " + name + " is reserved");
+Result<void> set_up_clients(const IssuingOptions& options, const std::vector<std::string>& names,
+                            const WantedRights& wanted) {
+  for (const std::string& name : names) {
+    if (Result<void> good = check_name(name); !good) return good;
+    if (lower_cased(name) == kAdministratorName || lower_cased(name) == kMemberName)
+      return invalid("the name " + name + " is reserved");
+  }
   Result<Issuer> issuer = Issuer::open(options);
   if (!issuer) return issuer.error();
   Result<Client> client = issuer->connect_and_reconcile();
   if (!client) return client.error();
-  const std::optional<Bundle> former = issuer->read_bundle(Bundle::Kind::client, name);
-  const std::optional<std::string> key_namespace =
-      former && !options.changes_namespace ? former->key_namespace : options.key_namespace;
-  const std::string prefix = key_namespace.value_or("");
-  if (former && former->key_namespace.value_or("") != prefix) {
-    const std::string change =
-        formatted("{} would move from the namespace {} to {}", name,
-                  shell_word(former->key_namespace.value_or("")), shell_word(prefix));
-    if (!wanted)
-      return refusal(change + "; if you mean that, say with --for what it will run there");
-    remark("warning: with this bundle, " + change + "; it keeps its former rights");
+  for (const std::string& name : names) {
+    if (Result<void> done = admit_client(*issuer, *client, options, name, wanted); !done)
+      return done;
   }
-  if (!prefix.empty() && (!former || !options.is_only_if_needed))
-    tell(options.is_dry_run, "use the namespace " + prefix);
-  const auto found = roles_of(*client, name);
-  if (!found) return found.error();
-  const std::optional<std::vector<std::string>>& roles = *found;
-  if (!roles && !wanted)
-    return invalid(name + " is new, so say what it will run, such as --for 'lock deploy'");
-  if (roles && std::ranges::count(*roles, kAdministratorName) > 0)
-    return refusal("the user " + name + " is an administrator; choose another name");
-  // On etcd, only the lack of a user keeps a revoked key from working.
-  const bool must_hold = !roles && !options.is_crl_installed;
-  if (Result<void> good = check_revocation_holds(*issuer, *client, name, must_hold); !good)
-    return good;
-  if (Result<void> on = ensure_authentication(*issuer, *client, options); !on) return on;
-
-  Result<std::vector<Right>> rights =
-      give_rights(*issuer, *client, name, roles, wanted ? wanted(prefix) : std::vector<Right>());
-  if (!rights) return rights.error();
-  if (!roles && has_unrevoked_login(name, issuer->record, issuer->revocations)) {
-    remark(formatted(
-        "warning: the earlier certificates of {} are still valid, and have these rights too. If "
-        "that was another machine, repeat this command after: conclave setup revoke {}",
-        name, name));
-  }
-  return issuer->finish(issuer->write_bundle(Bundle::Kind::client, name, *std::move(rights),
-                                             /*needs_new_key=*/false, key_namespace),
-                        kInstallHint);
+  return issuer->finish({}, kInstallHint);
 }
 
 Result<void> set_up_administrator(const IssuingOptions& options) {
@@ -234,6 +281,49 @@ Result<void> set_up_administrator(const IssuingOptions& options) {
   return issuer->finish(issuer->write_bundle(Bundle::Kind::administrator, kAdministratorName,
                                              {{true, true, "health"}}),
                         kInstallHint);
+}
+
+Result<std::vector<ListedCertificate>> list_certificates(const std::filesystem::path& directory) {
+  Result<Issuer> issuer = Issuer::open({.directory = directory, .days = 1});
+  if (!issuer) return issuer.error();
+  if (Result<void> good = issuer->ensure_authority(/*is_new=*/false); !good) return good.error();
+  std::vector<ListedCertificate> listed;
+  const auto add = [&](const std::string& name, const char* kind, const std::string& text) {
+    if (text.empty()) return;
+    listed.push_back({name, kind, tls::validity_of_chain(text), is_revoked(*issuer, text)});
+  };
+  add("ca.pem", "CA", signing_certificate(issuer->authority).value_or(""));
+  add("root.pem", "administrator", text_of_file(issuer->directory / "root.pem").value_or(""));
+  add("member.pem", "member", text_of_file(issuer->directory / "member.pem").value_or(""));
+  constexpr const char* kKinds[] = {"member", "client", "administrator"};
+  for (const auto& [owner, text] : machine_certificates(*issuer))
+    add(owner.second, kKinds[std::to_underlying(owner.first)], text);
+  return listed;
+}
+
+Result<void> renew_certificates(IssuingOptions options) {
+  options.is_only_if_needed = true;
+  Result<Issuer> issuer = Issuer::open(options);
+  if (!issuer) return issuer.error();
+  const bool has_site = !issuer->site.members.empty();
+  Result<void> done = issuer->ensure_authority(/*is_new=*/false);
+  if (done && has_site) done = settle_members(*issuer, {}, /*is_for_restore=*/false);
+  if (done && has_site) done = issuer->write_site();
+  if (done && ::access((issuer->directory / "root.pem").c_str(), F_OK) == 0)
+    done = issuer->write_key_pair(kAdministratorName, kAdministratorName, {});
+  const auto shared = tls::facts_in(text_of_file(issuer->directory / "member.pem").value_or(""));
+  if (done && shared) done = issuer->write_key_pair("member", kMemberName, shared->hosts);
+  for (const auto& [owner, text] : machine_certificates(*issuer)) {
+    const auto& [kind, name] = owner;
+    const Bundle former = issuer->read_bundle(kind, name).value_or(Bundle());
+    // If the directory records no cluster, only the bundle knows the endpoints.
+    if (!has_site) issuer->site = former.site;
+    // A new certificate would escape the revocation.
+    if (!done || is_revoked(*issuer, text) || issuer->site.members.empty()) continue;
+    done = issuer->write_bundle(kind, name, former.rights, /*needs_new_key=*/false,
+                                former.key_namespace);
+  }
+  return issuer->finish(done, shared ? "" : kInstallHint);
 }
 
 }  // namespace conclave::setup

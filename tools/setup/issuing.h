@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "conclave/setup/rights.h"
+#include "conclave/tls/validity.h"
 
 // These subcommands of `conclave setup` run on the machine with the CA's key. All are idempotent.
 namespace conclave::setup {
@@ -37,10 +38,22 @@ Result<void> set_up_cluster(const IssuingOptions& options, const std::vector<std
 Result<void> set_up_certificate(const IssuingOptions& options,
                                 const std::vector<std::string>& hosts);
 using WantedRights = std::function<std::vector<Right>(const std::string& key_namespace)>;
-// Grants the client the rights that `wanted` returns, and writes its bundle. If `wanted` is null,
-// this only renews the certificate of an existing client.
-Result<void> set_up_client(const IssuingOptions& options, const std::string& name,
-                           const WantedRights& wanted);
+// Grants each client the rights that `wanted` returns, and writes its bundle. If `wanted` is null,
+// this only renews the certificates of existing clients.
+Result<void> set_up_clients(const IssuingOptions& options, const std::vector<std::string>& names,
+                            const WantedRights& wanted);
 Result<void> set_up_administrator(const IssuingOptions& options);
+
+struct ListedCertificate {
+  std::string name{};  // a machine, or a file in the directory
+  std::string kind{};
+  tls::Validity validity{};
+  bool is_revoked = false;
+};
+// Returns the latest certificate of each owner. Only the directory is read.
+Result<std::vector<ListedCertificate>> list_certificates(const std::filesystem::path& directory);
+// Renews the certificates that are due and not revoked, and gives all bundles the present members.
+// It needs no running cluster, because expired certificates may have stopped that.
+Result<void> renew_certificates(IssuingOptions options);
 
 }  // namespace conclave::setup

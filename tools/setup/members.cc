@@ -6,6 +6,7 @@
 
 #include "conclave/api/late_vote.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/client/api_call.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/setup/diagnosis.h"
@@ -31,6 +32,17 @@ Result<typename Call::Response> change_members(Client& client,
   }
 }
 
+// Waiting does not help if the cluster is unhealthy because a member besides `changed` is dead.
+Error naming_dead_member(Error error, const Site& site, const Member& changed, const char* cure) {
+  if (error.reason != ErrorReason::cluster_unhealthy) return error;
+  for (const Member& one : site.members) {
+    if (one == changed || is_open(one.client_url())) continue;
+    return refusal(
+        formatted("the member {0} is down. Start it, or if it is lost, {1} {0}", one.name, cure));
+  }
+  return error;
+}
+
 Result<void> remove_from_cluster(Issuer& issuer, Client& client, const Member& member,
                                  const std::vector<ListedMember>& listed) {
   const ListedMember* const found = find_listed(listed, member);
@@ -45,7 +57,8 @@ Result<void> remove_from_cluster(Issuer& issuer, Client& client, const Member& m
     removed = change_members<api::MemberRemoveCall>(client, removal, listed.size() == 2);
     if (!removed && removed.error().code == Errc::not_found) return {};
   }
-  return removed ? Result<void>() : removed.error();
+  if (removed) return {};
+  return naming_dead_member(removed.error(), issuer.site, member, "run conclave setup remove");
 }
 
 Result<void> add_to_cluster(Issuer& issuer, Client& client, const Member& member) {
@@ -55,7 +68,7 @@ Result<void> add_to_cluster(Issuer& issuer, Client& client, const Member& member
   api::allow_late_vote(addition);
   if (issuer.is_dry_run) return {};
   const auto added = change_members<api::MemberAddCall>(client, addition);
-  if (!added) return added.error();
+  if (!added) return naming_dead_member(added.error(), issuer.site, member, "give --replaces");
   if (added->member().islearner()) {
     remark(member.name + " is a learner at first, and gets its vote when it has caught up");
   } else if (std::ranges::count(added->members(), false, &etcdserverpb::Member::islearner) == 2) {
@@ -105,8 +118,8 @@ Result<void> set_up_member(const IssuingOptions& options, const std::string& for
                      " is running; stop it first if you mean to replace it");
     done = remove_from_cluster(*issuer, *client, *plan->leaving, *listed);
   }
-  if (done && plan->adds) done = add_to_cluster(*issuer, *client, *successor);
   issuer->site = plan->site;
+  if (done && plan->adds) done = add_to_cluster(*issuer, *client, *successor);
   // A successor never inherits a key. Its bundle comes before the site, which marks the step as
   // finished.
   const bool is_new = plan->adds || before.replaced_names != plan->site.replaced_names;

@@ -105,8 +105,16 @@ Result<void> check_unused(const std::string& id, std::time_t time, const Restore
 std::vector<std::string> risks_of(std::time_t time, const RestoreTarget& target,
                                   const RestoreFacts& facts) {
   std::vector<std::string> risks;
-  if (!facts.running_outsiders.empty()) {
-    risks.push_back("former members still run at " + joined(facts.running_outsiders, ", ") +
+  const std::string outsiders = joined(facts.running_outsiders, ", ");
+  // The settings of a member learn of a change of the members only from a renewed bundle.
+  const bool may_be_outdated = !target.has_bundle && !target.member.initial_cluster.empty();
+  if (!outsiders.empty() && may_be_outdated) {
+    risks.push_back(
+        "members that this machine's settings lack still run at " + outsiders +
+        ", so add this member's renewed bundle as a second argument. If they do not "
+        "belong to the cluster, stop them, or two clusters could give out the same locks");
+  } else if (!outsiders.empty()) {
+    risks.push_back("former members still run at " + outsiders +
                     ", so two clusters could give out the same locks unless you stop them");
   }
   const std::optional<bool>& has_authentication = facts.snapshot.has_authentication;
@@ -116,9 +124,8 @@ std::vector<std::string> risks_of(std::time_t time, const RestoreTarget& target,
                                        : "authentication may be off in etcd's snapshot") +
         ", which gives every certificate full access until you run conclave setup client");
   }
-  // The settings of a member learn of a change of the members only from a renewed bundle.
   const std::vector<std::string>& saved = facts.snapshot.peer_urls;
-  if (!target.has_bundle && !target.member.initial_cluster.empty() && !saved.empty() &&
+  if (may_be_outdated && !saved.empty() &&
       !std::ranges::is_permutation(configured_peer_urls(target.machine), saved)) {
     risks.push_back("the snapshot has other members than this machine's settings, " +
                     target.members() +

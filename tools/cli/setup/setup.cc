@@ -1,8 +1,11 @@
 #include <cstdlib>
+#include <ctime>
 #include <optional>
 #include <span>
 
+#include "conclave/base/text/display.h"
 #include "conclave/cli/args/shared_flags.h"
+#include "conclave/cli/format/table.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/setup/install.h"
@@ -43,8 +46,8 @@ Result<void> issue_client(setup::IssuingOptions options, const Arguments& argume
   options.changes_namespace = arguments.origin(kNamespaceFlag) == dashed(kNamespaceFlag);
   options.enables_authentication = arguments.get(kEnableAuthFlag);
   options.is_crl_installed = arguments.get(kCrlInstalledFlag);
-  return setup::set_up_client(options, arguments.operands.front(),
-                              arguments.has(kForFlag) ? wanted : nullptr);
+  return setup::set_up_clients(options, arguments.operands,
+                               arguments.has(kForFlag) ? wanted : nullptr);
 }
 
 Result<void> issue_member(const setup::IssuingOptions& options, const Arguments& arguments) {
@@ -63,6 +66,23 @@ Result<void> take_member_out(const setup::IssuingOptions& options, const Argumen
 Result<void> revoke_certificates(const setup::IssuingOptions& options, const Arguments& arguments) {
   if (arguments.operands.empty()) return setup::confirm_revocations(options);
   return setup::revoke_machine(options, arguments.operands.front(), arguments.get(kSetupForceFlag));
+}
+
+Result<void> issue_due(const setup::IssuingOptions& options, const Arguments& /*arguments*/) {
+  return setup::renew_certificates(options);
+}
+
+int run_certificate_list(const Arguments& arguments) {
+  const auto listed = setup::list_certificates(arguments.get(kDirFlag));
+  if (!listed) return fail(listed.error());
+  const std::time_t now = std::time(nullptr);
+  Rows rows{{"NAME", "KIND", "ENDS", "STATE"}};
+  for (const auto& [name, kind, validity, is_revoked] : *listed) {
+    const char* state = validity.expires_soon(now) ? "due" : "valid";
+    if (now > validity.not_after) state = "expired";
+    rows.push_back({name, kind, utc_text(validity.not_after), is_revoked ? "revoked" : state});
+  }
+  return print(aligned(rows));
 }
 
 template <auto kIssue>
@@ -92,8 +112,10 @@ int run_install(const Arguments& arguments) {
 }
 
 constexpr Flag kSetupDryRunRow{kDryRunFlag, {.help = "only say what would change"}};
+constexpr Flag kSetupListFlags[] = {
+    {kDirFlag, {.help = "directory of the CA and the bundles (default: ~/conclave-ca)"}}};
 constexpr Flag kIssuerFlags[] = {
-    {kDirFlag, {.help = "directory of the CA and the bundles (default: ~/conclave-ca)"}},
+    kSetupListFlags[0],
     {kDaysFlag, {.fallback = "730", .help = "how long new certificates are valid"}},
     {kIfNeededFlag,
      {.help = "renew a certificate only if it is missing, wrong, revoked or near its end, and "
@@ -139,15 +161,15 @@ constexpr Verb kSetupVerbs[] = {
      .flags = kSetupClusterFlags,
      .run = run_setup<issue_cluster>},
     {.name = "setup client",
-     .operands = "NAME",
-     .operand_kinds = {ValueKind::word},
-     .summary = "give a machine the permissions for the commands that it will run",
+     .operands = "NAME [NAME…]",
+     .operand_kinds = {ValueKind::word, ValueKind::word},
+     .summary = "give machines the permissions for the commands that they will run",
      .details =
-         "NAME is the machine's host name. This creates a user for the machine, and makes "
+         "NAME is a machine's host name. This creates a user for each machine, and makes "
          "its bundle. Repeat it to add permissions or to renew the certificate. It takes no "
          "permission away. With --namespace, the permissions lie in that namespace, and the bundle "
          "makes it the machine's default. Later calls keep it.",
-     .example = "  conclave setup client db-1 --for 'elect db --register db'\n"
+     .example = "  conclave setup client db-1 db-2 db-3 --for 'elect db --register db'\n"
                 "  conclave setup client db-1 --for 'rollout run upgrades'",
      .flags = kSetupClientFlags,
      .run = run_setup<issue_client>},
@@ -155,10 +177,23 @@ constexpr Verb kSetupVerbs[] = {
      .operands = "BUNDLE",
      .operand_kinds = {ValueKind::path},
      .summary = "install a bundle on this machine, and try the connection",
+     .details = "If BUNDLE is -, the bundle is read from standard input, as through ssh.",
      .example = "  conclave setup install a.bundle\n"
                 "  conclave setup install db-1.bundle --dry-run",
      .flags = kInstallFlags,
      .run = run_install},
+    {.name = "setup list",
+     .summary = "show the latest certificate of each machine, and when it ends",
+     .example = "  conclave setup list",
+     .flags = kSetupListFlags,
+     .run = run_certificate_list},
+    {.name = "setup renew",
+     .summary = "renew the certificates that are due, and update the bundles",
+     .details = "A certificate is due in its last 30 days, or in the last quarter of its life if "
+                "that is shorter, and after you have replaced the CA. A revoked machine gets none.",
+     .example = "  conclave setup renew",
+     .flags = kIssuerFlags,
+     .run = run_setup<issue_due>},
     {.name = "setup member",
      .operands = "NAME=ADDRESS",
      .operand_kinds = {ValueKind::word},

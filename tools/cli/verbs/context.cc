@@ -46,7 +46,7 @@ constexpr const char* kNoServerAdvice =
 // the client tells us why its requests fail, and the next line gets the advice.
 struct Advice {
   const Arguments* command = nullptr;  // whose rights a refusal names
-  std::string unread_variables;
+  std::string settings_hint;           // why the command may be asking the wrong store
   std::shared_ptr<runner::UnreachableNotice> unreachable_notice;  // null if the user gets none
   std::atomic<bool> may_be_wrong_store = false;
   std::atomic<bool> has_said_line = false;  // since the client was set up
@@ -128,12 +128,18 @@ Result<void> check_settings_of_file(const Arguments& arguments) {
 }  // namespace
 
 void explain_failures_with(std::string unread_variables) {
-  advice().unread_variables = std::move(unread_variables);
+  advice().settings_hint = std::move(unread_variables);
 }
 
 void comment_on_connecting(const Arguments& arguments) {
   // A refusal that `mirror` meets may come from the other cluster.
   if (arguments.verb->name != "mirror") advice().command = &arguments;
+  if (advice().settings_hint.empty() && arguments.takes(kEndpointsFlag) &&
+      !arguments.has(kEndpointsFlag) && ::access("/etc/conclave/member.pem", F_OK) == 0) {
+    advice().settings_hint =
+        "this machine is a member, but has no client's settings; load admin.env, which your "
+        "workstation has, or connect this machine with conclave setup client";
+  }
   // Under cron every line becomes a mail, even if the cluster is back in time for the run.
   if (::isatty(STDERR_FILENO) != 1) return;
   if (arguments.takes(kQuietFlag) && arguments.get(kQuietFlag)) return;
@@ -150,8 +156,8 @@ int fail(const Error& error) {
       command != nullptr ? with_needed_rights(*command, error).message : error.message;
   if (error.reason == ErrorReason::login_required) text += kLoginAdvice;
   const bool may_explain = points_to_wrong_store(error) || advice().may_be_wrong_store;
-  if (may_explain && error.code != Errc::invalid_argument && !advice().unread_variables.empty()) {
-    text += " (" + advice().unread_variables + ")";
+  if (may_explain && error.code != Errc::invalid_argument && !advice().settings_hint.empty()) {
+    text += " (" + advice().settings_hint + ")";
   } else if (client::tells_of_no_server(text) && !advice().has_said_line) {
     text.append("; ").append(kNoServerAdvice);
   }
@@ -168,9 +174,9 @@ Error of_store(Error error) {
 std::string take_explanation(const std::string& line) {
   static std::atomic<bool> is_taken = false;
   const bool is_first_line = !advice().has_said_line.exchange(true);
-  std::string text = advice().may_be_wrong_store ? advice().unread_variables : "";
+  std::string text = advice().may_be_wrong_store ? advice().settings_hint : "";
   const bool lacks_server = is_first_line && client::tells_of_no_server(line);
-  if (lacks_server && advice().unread_variables.empty()) text = kNoServerAdvice;
+  if (lacks_server && advice().settings_hint.empty()) text = kNoServerAdvice;
   if (text.empty()) text = rights_to_explain(line);
   return !text.empty() && !is_taken.exchange(true) ? text : "";
 }
