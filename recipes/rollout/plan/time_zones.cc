@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <ctime>
 #include <filesystem>
 #include <fstream>
@@ -14,8 +15,8 @@
 namespace conclave::rollout {
 namespace {
 
-// Returns this machine's time zone. Fails if TZ is a rule such as "CET-1CEST,M3.5.0,M10.5.0/3"
-// instead of a zone's name, because Abseil would silently use UTC.
+// Returns this machine's time zone. Abseil silently uses UTC if the zone's file is missing, or if
+// TZ is a rule such as "CET-1CEST,M3.5.0,M10.5.0/3" instead of a name. This fails in both cases.
 Result<absl::TimeZone, std::string> zone_of_machine() {
   const absl::TimeZone zone = absl::LocalTimeZone();
   if (zone != absl::UTCTimeZone()) return zone;
@@ -26,7 +27,13 @@ Result<absl::TimeZone, std::string> zone_of_machine() {
       return std::string("the local time zone cannot be read: let TZ name one, as Europe/Berlin");
     }
   }
-  return zone;
+  const char* const variable = std::getenv("TZ");  // NOLINT(concurrency-mt-unsafe)
+  std::string name = variable != nullptr ? variable : "/etc/localtime";
+  std::error_code ignored;
+  if (name.ends_with("localtime")) name = std::filesystem::read_symlink("/etc/localtime", ignored);
+  const bool is_rule = name.ends_with('0') && !name.contains('/');  // such as "UTC0"
+  if (name.size() <= 1 || is_rule || name.ends_with("UTC") || name.ends_with("GMT")) return zone;
+  return zone_of(name, "UTC");  // It says which zone is missing.
 }
 
 }  // namespace
