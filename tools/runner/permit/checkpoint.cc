@@ -48,8 +48,7 @@ Result<std::optional<std::string>> read_checkpoint_file(const std::filesystem::p
 Result<void> write_checkpoint_file(const std::filesystem::path& file, const std::string& bytes) {
   StateDirectory directory(file.parent_path());
   const PermitFiles files(directory, file.stem().string());
-  const Result<void> held = check_under_way(directory, files);
-  return held ? files.save_checkpoint(bytes) : held;
+  return check_under_way(directory, files).and_then([&] { return files.save_checkpoint(bytes); });
 }
 
 std::vector<std::pair<std::string, std::string>> RunAccess::variables() const {

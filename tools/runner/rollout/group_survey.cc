@@ -24,12 +24,9 @@ namespace {
 
 using rollout::Group;
 using rollout::KnownMachine;
+using std::ranges::contains;
 
 constexpr std::int64_t kElectionPageKeys = 2000;
-
-bool has_item(const std::vector<std::string>& list, const std::string& item) {
-  return std::ranges::count(list, item) > 0;
-}
 
 class GroupSurveyor {
  public:
@@ -41,9 +38,7 @@ class GroupSurveyor {
   }
 
   Result<rollout::GroupSurvey> other_plans() {
-    const Result<void> read = read_other_plans();
-    if (!read) return read.error();
-    return survey_;
+    return read_other_plans().transform([this] { return survey_; });
   }
 
   Result<rollout::GroupSurvey> run(RegistrySurveyor& registry, bool is_poll) {
@@ -59,7 +54,7 @@ class GroupSurveyor {
     // Without the right to read a rollout, its drain may as well be that of a running upgrade.
     std::set<std::string> unread;
     const auto is_unread = [&](const rollout::Drain& drain) {
-      if (!has_item(read_rollouts_, drain.rollout)) unread.insert(drain.rollout);
+      if (!contains(read_rollouts_, drain.rollout)) unread.insert(drain.rollout);
       return unread.contains(drain.rollout);
     };
     std::erase_if(survey_.own_drains, is_unread);
@@ -89,8 +84,7 @@ class GroupSurveyor {
   Result<void> read_other_plans() {
     survey_.reboot_mode = host_.reboots ? rollout::kAlwaysReboots : rollout::kNeverReboots;
     if (host_.reboots_if_needed) survey_.reboot_mode = rollout::kRebootsIfNeeded;
-    const Result<void> read = read_other_permits();
-    return read ? read_own_runs() : read;
+    return read_other_permits().and_then([this] { return read_own_runs(); });
   }
 
   Result<void> drop_abandoned(std::vector<rollout::Drain>& drains) {
@@ -193,7 +187,7 @@ class GroupSurveyor {
     KnownMachine machine = whole_machine_;
     // A --drain-host that is not among the machine's addresses may stand for a part of it, such as
     // a container. The drain then moves no other candidate, so no other one counts here.
-    if (drains() && !host_.drains_own_hosts && !has_item(own_hosts_, machine.hosts.at(0))) {
+    if (drains() && !host_.drains_own_hosts && !contains(own_hosts_, machine.hosts.at(0))) {
       machine.fingerprint.clear();
     }
     for (const auto& [name, kvs] : elections) {
@@ -218,10 +212,8 @@ class GroupSurveyor {
     const rollout::Location location = location_of(entry, /*is_shared=*/false);
     const std::string& name = location.host;
     // A VALUE without a port need not be a name at all.
-    if (!location.host_name.empty() || has_item(whole_machine_.hosts, name)) return;
-    const auto is_own = [this](const std::string& host) {
-      return has_item(whole_machine_.hosts, host);
-    };
+    if (!location.host_name.empty() || contains(whole_machine_.hosts, name)) return;
+    const auto is_own = [this](const auto& host) { return contains(whole_machine_.hosts, host); };
     const std::vector<std::string> hosts = with_addresses(name);
     if (std::ranges::none_of(hosts, is_own)) return;
     whole_machine_.hosts.push_back(name);
