@@ -1,7 +1,9 @@
 // A drained machine whose instances return under new ids.
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <variant>
 #include <vector>
@@ -59,7 +61,9 @@ class NewInstanceIds : public testing::Test {
                                .has_begun = has_begun,
                                .scope = scope_,
                                .awaited = awaited_,
-                               .stay_time = stay_time_}));
+                               .stay_time = stay_time_,
+                               .listeners_at = [this](const auto&) { return listeners_(); },
+                               .is_in_service = is_in_service_}));
   }
   bool begin(const DrainMachine& machine) {
     machine_ = std::make_unique<DrainMachine>(machine);
@@ -101,6 +105,8 @@ class NewInstanceIds : public testing::Test {
   DrainScope scope_;
   Names awaited_;
   Duration stay_time_{};
+  std::function<std::set<std::string>()> listeners_ = [] { return std::set<std::string>(); };
+  bool is_in_service_ = false;
   bool expects_failure_ = false;
   sim::ModelStore store_;
   std::unique_ptr<DrainMachine> machine_;
@@ -218,6 +224,38 @@ TEST_F(SparedInstances, AnInstanceMustStayUpWithoutABreak) {
   EXPECT_FALSE(serve());
   EXPECT_TRUE(serve());
   EXPECT_EQ(overrides(), Names{});
+}
+
+TEST_F(SparedInstances, ACrashLoopThatNoCheckNoticesFailsTheHost) {
+  scope_.is_off = true;
+  stay_time_ = std::chrono::seconds(10);
+  announce("web/1");
+  // The slow loop has passed the wait before the end of the drain.
+  for (const auto& [period_s, is_in_service] : {std::pair(4, false), {19, true}}) {
+    expects_failure_ = false;
+    drain();
+    const Instant first_crash = now_ + std::chrono::seconds(3);
+    listeners_ = [&, period = std::chrono::seconds(period_s)] {
+      return std::set{std::to_string((now_ - first_crash + period) / period)};
+    };
+    is_in_service_ = is_in_service;
+    expects_failure_ = true;
+    ASSERT_FALSE(begin(Goal::put_back));
+    while (now_ < first_crash + std::chrono::hours(1) && !serve()) continue;
+    EXPECT_EQ(std::chrono::floor<std::chrono::minutes>(now_ - first_crash).count(), 10);
+  }
+}
+
+TEST_F(SparedInstances, WorkersThatRestartInTurnAreNoCrashLoop) {
+  scope_.is_off = true;
+  stay_time_ = std::chrono::seconds(5);
+  announce("web/1");
+  drain();
+  listeners_ = [this] {
+    const auto oldest = now_.time_since_epoch() / std::chrono::seconds(1);
+    return std::set{std::to_string(oldest), std::to_string(oldest + 1)};
+  };
+  EXPECT_TRUE(begin(Goal::put_back));
 }
 
 TEST_F(SparedInstances, AHostWithoutAnInstanceThatWasUpDoesNotWait) {

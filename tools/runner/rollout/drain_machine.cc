@@ -22,7 +22,6 @@ constexpr Duration kLongestHandOver = std::chrono::minutes(5);
 // A host that passes its check only after its deadline gives its instances this long to come up, or
 // the length of the deadline if that is shorter.
 constexpr Duration kOverdueGrace = std::chrono::minutes(1);
-constexpr Duration kWaitWithoutDeadline = std::chrono::minutes(10);
 
 // A key that is absent has no value, and its revisions are 0.
 KeyValue key_in(const TxnResult& answer, const std::string& key) {
@@ -520,6 +519,11 @@ void DrainMachine::await(Instant now, const TxnResult& answer, const rollout::Ho
     needs_instance_ = needs_instance_ || was_up;
     if (own && is_up && !is_out) returned_.push_back(target.key);
     if (is_missed && !instance.value.empty()) return wait_for(now, target.text(), is_overdue);
+    if (was_up && has_restarted(instance)) {
+      has_crashed_ = config_.is_in_service;
+      note(target.text() + " has restarted");
+      return wait_for(now, target.text(), is_overdue, "was still restarting");
+    }
     Turnover& turnover = turnover_[target.instance.service];
     // If an instance is gone for good, an operator ends the wait by lifting its drain.
     if (is_missed) turnover.gone.push_back(target.text());
@@ -535,17 +539,32 @@ void DrainMachine::await(Instant now, const TxnResult& answer, const rollout::Ho
   }
   const Instant up_since = up_since_.value_or(pass_began_);
   up_since_ = up_since;
-  if (!needs_instance_ || pass_began_ >= up_since + config_.stay_time) return proceed(now);
-  note("waiting until the instances have stayed up for " + go_duration(config_.stay_time));
+  // A crash loop that is slow enough to pass the first wait must not pass the second one too.
+  const Duration stay_time = config_.stay_time * (has_crashed_ ? 3 : 1);
+  if (!needs_instance_ || pass_began_ >= up_since + stay_time) return proceed(now);
+  note("waiting until the instances have stayed up for " + go_duration(stay_time));
   await_again(now);
 }
 
-void DrainMachine::wait_for(Instant now, const std::string& instance, bool is_overdue) {
+// A service manager restarts a service too quickly for a check to notice. But the new process has
+// a new socket, or a new lease. Workers with a socket each may take turns, so one survivor will do.
+bool DrainMachine::has_restarted(const KeyValue& instance) {
+  if (instance.value.empty()) return false;
+  const std::string address = session::Fields::of(instance.value).text("address");
+  auto life = config_.listeners_at ? config_.listeners_at(address) : std::set<std::string>();
+  if (life.empty()) life = {formatted("lease {}", instance.lease)};
+  const auto before = std::exchange(lives_.emplace(instance.key, life).first->second, life);
+  return std::ranges::find_first_of(life, before) == life.end();
+}
+
+void DrainMachine::wait_for(Instant now, const std::string& instance, bool is_overdue,
+                            const char* trouble) {
   if (config_.goal == Goal::put_back_now) {
     return end(Error{Errc::refused, "its instance " + instance + " is not up"});
   }
   if (is_overdue) {
-    return end(Error{Errc::timed_out, "its instance " + instance + " was not up at the deadline"});
+    return end(
+        Error{Errc::timed_out, formatted("its instance {} {} at the deadline", instance, trouble)});
   }
   note("waiting until the instance " + instance + " reports itself up");
   up_since_.reset();

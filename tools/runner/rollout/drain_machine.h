@@ -19,6 +19,9 @@
 
 namespace conclave::runner {
 
+// How long a host waits for its check, and for its instances, if its permit has no deadline.
+inline constexpr Duration kWaitWithoutDeadline = std::chrono::minutes(10);
+
 // An operation (machine/operation.h) that takes a rollout's host out of service, or puts it back.
 // rollout/stored/drains.h describes how drains are stored.
 //
@@ -53,6 +56,7 @@ class DrainMachine {
     // Ends the drain without a permit. It fails instead of waiting if an instance is not up.
     put_back_now,
   };
+  using ListenersAt = std::function<std::set<std::string>(const std::string& address)>;
   struct Config {
     std::string rollout{};
     rollout::Holder holder{};
@@ -77,6 +81,8 @@ class DrainMachine {
     Duration stay_time{};                  // how long `put_back` must see the instances stay up
     std::vector<std::string> own_hosts{};  // the machine's addresses; used only if `host` is empty
     bool is_host_foreign = false;
+    ListenersAt listeners_at{};  // identifies this machine's sockets at an address; may be null
+    bool is_in_service = false;  // true if an earlier `put_back` has ended the drain
   };
 
   // A message for the operator. The same message is never reported twice.
@@ -161,7 +167,9 @@ class DrainMachine {
   void on_reading(Instant now, Request request, const TxnResult& answer);
   void inherit(Instant now, const TxnResult& answer);
   void await(Instant now, const TxnResult& answer, const rollout::Holder& permit);
-  void wait_for(Instant now, const std::string& instance, bool is_overdue);
+  bool has_restarted(const KeyValue& instance);
+  void wait_for(Instant now, const std::string& instance, bool is_overdue,
+                const char* trouble = "was not up");
   void await_again(Instant now);
   void edit(Instant now, const TxnResult& answer);
   std::string drained_value(const DrainTarget& target, const KeyValue& stored) const;
@@ -201,6 +209,8 @@ class DrainMachine {
   std::vector<std::string> returned_{};  // the keys of the drained instances that are up again
   Instant pass_began_{};                 // when the current pass over the targets began
   std::optional<Instant> up_since_{};    // since when all instances have been up without a break
+  std::map<std::string, std::set<std::string>> lives_{};  // by key; see has_restarted()
+  bool has_crashed_ = false;  // true if an instance has restarted in service
 
   Request pending_ = Request::none;
   std::size_t paged_source_ = 0;  // the index of the source that is being read
