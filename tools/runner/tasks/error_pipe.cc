@@ -12,7 +12,7 @@
 
 #include "conclave/base/os/stop.h"
 #include "conclave/base/os/write_all.h"
-#include "conclave/tasks/task.h"
+#include "conclave/base/text/last_output.h"
 
 namespace conclave::runner {
 
@@ -23,8 +23,8 @@ Result<ErrorPipe> ErrorPipe::open() {
 }
 
 std::string ErrorPipe::copy_until(const std::stop_token& ended) const {
-  // More than the queue stores, so that it can cut between two characters.
-  constexpr std::size_t kKept = 2 * Task::kLargestOutput;
+  // More than the cluster stores, so that it can cut between two characters.
+  constexpr std::size_t kKept = 2 * kLargestOutput;
   const StopEvent event(ended);
   std::string last;
   // It reads only what the pipe holds now, because a process that cannot be killed may write on.
@@ -43,6 +43,19 @@ std::string ErrorPipe::copy_until(const std::stop_token& ended) const {
     is_over = ended.stop_requested() || (sources[0].revents & POLLHUP) != 0;
   }
   return last;
+}
+
+Result<UniqueFd> ErrorPipe::fork_heir() const {
+  Result<ErrorPipe> gate = open();
+  if (!gate) return gate.error();
+  const pid_t heir = ::fork();
+  if (heir < 0) return errno_error("cannot start a process", errno);
+  if (heir > 0) return std::move(gate->write_end);
+  ::setsid();
+  ::dup2(gate->read_end.get(), STDIN_FILENO);
+  ::dup2(read_end.get(), STDOUT_FILENO);
+  ::execl("/bin/sh", "sh", "-c", "trap '' TERM; read -r _; exec cat <&1 >&2", nullptr);
+  ::_exit(1);
 }
 
 }  // namespace conclave::runner

@@ -8,13 +8,16 @@
 
 namespace conclave::runner {
 
-// A pipe that captures the stderr of a job's commands, for --keep-errors.
+// A pipe that captures the stderr of a task's command or of a rollout's script.
 struct ErrorPipe {
   static Result<ErrorPipe> open();
 
   // Copies the command's stderr to this process's stderr, until `ended` fires and the pipe is
   // empty. Returns the last few KiB. Blocks while this process's stderr is blocked.
   std::string copy_until(const std::stop_token& ended) const;
+  // Forks a process that takes the copying over when the result is closed, as by this process's
+  // death. A daemon that the command has left behind then gets no SIGPIPE. Errors: io.
+  Result<UniqueFd> fork_heir() const;
 
   UniqueFd read_end;
   UniqueFd write_end;  // the commands' stderr; close it once the guardian has been forked
