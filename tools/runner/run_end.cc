@@ -76,6 +76,7 @@ ClassifiedEnd classify(const RunEnding& ending) {
     case Settled::lost:
       return {EndKind::interrupted, "lost before it had settled"};
     case Settled::check_cannot_run:
+    case Settled::timed_out:
       return {EndKind::broken, "the check whether it has settled cannot be run"};
   }
   return {EndKind::own, ""};

@@ -45,6 +45,7 @@ enum class Settled : std::uint8_t {
   interrupted,
   lost,
   check_cannot_run,
+  timed_out,  // only a rollout limits the wait
 };
 
 struct RunEnding {

@@ -52,6 +52,10 @@ void RolloutProcess::start() {
     computer_.options.reboots = computer_.needs_reboot;
     computer_.options.resume_only = !computer_.needs_reboot;
   }
+  computer_.options.listeners_at = [this](const std::string& address) -> std::set<std::string> {
+    if (!address.ends_with(":85") || world_.now() >= computer_.crash_loop_ends) return {"steady"};
+    return {std::to_string(world_.now().time_since_epoch() / 100ms)};
+  };
   const auto ignore = [](const std::string&) {};
   host_.emplace(runner::Host{computer_.disk, executor_, ignore, ignore}, computer_.options,
                 std::to_string(computer_.boot));
@@ -111,6 +115,11 @@ void RolloutProcess::settle() {
     checker_.worked(holder());
   }
   work_for(500ms, [this](bool lost) {
+    const bool may_time_out = !lost && !setting_.calm && host().check_deadline() != Instant::max();
+    if (may_time_out && world_.chance(1, 12)) {
+      simulation_.count("check timed out");
+      return take(host().on_settled(runner::Settled::timed_out, 0, false));
+    }
     if (!lost) checker_.set_unproven(id(), false);
     take(host().on_settled(lost ? runner::Settled::lost : runner::Settled::yes, 0, lost));
   });
@@ -122,8 +131,12 @@ void RolloutProcess::reboot_if_needed() {
   if (!setting_.calm && world_.chance(1, 8))
     return take(host().on_reboot(Reboot::failed, 0, false));
   simulation_.count("rebooted by Conclave");
+  if (++reboots_asked_for_ == 2) simulation_.count("a second reboot in one boot");
+  if (reboots_asked_for_ > 2) simulation_.fail(id() + " reboots without end");
   take(host().on_reboot(Reboot::begun, 0, false));
-  world_.after(1s, [this] { setting_.reboot(*this); });
+  // To the processes before it, a slow shutdown looks like reboots that keep the boot id.
+  world_.after(!setting_.calm && world_.chance(1, 2) ? 30s : 1s,
+               [this] { setting_.reboot(*this); });
 }
 
 rollout::GroupSurvey RolloutProcess::survey() const {
@@ -421,7 +434,12 @@ void RolloutProcess::restart_instance() {
 void RolloutProcess::crash_spared_instance() {
   const KeyValue* instance =
       simulation_.server.store().find(registry::instance_key(kSparedService, id()));
-  if (instance == nullptr || setting_.calm || !world_.chance(1, 4)) return;
+  if (instance == nullptr || setting_.calm || !world_.chance(1, 2)) return;
+  if (world_.chance(1, 2)) {
+    simulation_.count("a crash loop");
+    computer_.crash_loop_ends = world_.now() + world_.between(1s, 15s);
+    return;
+  }
   const Put up{.key = instance->key,
                .value = "address=" + computer_.options.request.drain_host + ":85\n"};
   ++computer_.unnoticed_crashes;
@@ -449,6 +467,8 @@ void RolloutProcess::check_spared_instance(bool is_done) {
     if (is_down || computer_.unnoticed_crashes > 0) {
       simulation_.fail(id() + " is done although its instance has crashed");
     }
+    if (world_.now() < computer_.crash_loop_ends)
+      simulation_.fail(id() + " is done in a crash loop");
   }
 }
 
@@ -518,6 +538,7 @@ void RolloutProcess::run_command() {
   computer_.disk.is_full = !setting_.calm && world_.chance(1, 10);
   if (host().run().starts > 1) simulation_.count("command resumed");
   computer_.command_boot = computer_.boot;
+  reboots_asked_for_ = 0;
   const bool reboots = computer_.options.reboots;
   const bool is_long = setting_.restores || (!setting_.calm && world_.chance(1, 8));
   const Duration usual = reboots ? 1s : 6s;
@@ -537,7 +558,9 @@ void RolloutProcess::run_command() {
     if (end.wait_status == 0) crash_spared_instance();
     take(host().on_command_end(end, {}, lost));
     if (host().run().phase != RolloutRun::Phase::rebooting) return;
-    world_.after(world_.between(0ms, setting_.calm ? 1s : 12s), [this] { setting_.reboot(*this); });
+    const Duration longest = reboots ? 12s : 30s;
+    world_.after(world_.between(0ms, setting_.calm ? 1s : longest),
+                 [this] { setting_.reboot(*this); });
   });
   if (world_.chance(1, 3)) register_late_instance();
 }

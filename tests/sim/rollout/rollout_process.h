@@ -52,6 +52,8 @@ struct RolloutComputer {
   // RolloutChecker::idle_since() of the other rollout, if the machine's worker was in service.
   std::int64_t served_since = 0;
   int unnoticed_crashes = 0;  // of its instance of kSparedService, which still says that it is up
+  // Until then, that instance restarts too quickly for any check to notice.
+  Instant crash_loop_ends = Instant::min();
 };
 
 // One boot of a host, whose timer starts `rollout run` again and again. The shipped machine decides
@@ -113,6 +115,7 @@ class RolloutProcess final : public RecipeProcess {
   std::int64_t first_round_ = 0;
   std::string freed_token_;  // of the saved permit, if it was freed before this process started
   int restores_when_told_ = 0;
+  int reboots_asked_for_ = 0;  // in this boot, since the command has last started
   // What has forbidden the command since before the drain ended. Empty: nothing, or not known.
   std::string stop_after_drain_;
 };

@@ -295,6 +295,18 @@ class Defaults(Machine):
         self.ends(host, 1)
         self.assertIn("own has failed: its instance web/own was not up", self.recent())
 
+    def test_a_crash_loop_that_the_check_misses_fails_the_host(self) -> None:
+        port = self.port()
+        self.conclave("register", "api", f"127.0.0.1:{port}", "--meta", "external=false", "--check", "true", "--drain", 0)
+        self.until("the instance", lambda: self.serving("api"))
+        self.order("set", "--deadline", "2s")
+        host = self.run_line("true", "--drain=false")
+        while host.poll() is None:
+            with socket.create_server(("127.0.0.1", port)):
+                time.sleep(0.5)
+        self.ends(host, 1)
+        self.assertRegex(self.recent(), "own has failed: its instance api/.* was still restarting")
+
     def test_a_dead_instance_fails_the_host_without_a_drain_and_across_a_reboot(self) -> None:
         self.order("set", "--deadline", "2s")
         self.ends(self.run_line("touch db.dead", "--drain=false", "--reboot"))

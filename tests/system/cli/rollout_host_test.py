@@ -1,9 +1,13 @@
 """What a host of a rollout does about old state files, its instances and its recheck."""
+import os
+import pty
 import re
 import shutil
 import signal
 import subprocess
+import time
 from pathlib import Path
+from unittest import mock
 
 from rig import PEERS, Process
 from rollout_test import BLOCK, CONCLAVE, NOTE, Fleet
@@ -292,6 +296,89 @@ class OnConclaved(Fleet):
         self.ends(self.host("a", NOTE, *check), 1)
         self.assertEqual((self.hosts(), self.obstacles()), ({"a": "failed"}, ["stopped"]))
         self.assertEqual(self.lines(), ["a v1", "b v1", "a v2"])
+
+
+class Output(Fleet):
+    def setUp(self) -> None:
+        super().setUp()
+        self.order("start", "--version", "v1", "--limit", 9, "--failure-budget", 9)
+
+    def outputs(self) -> dict[str, str]:
+        return {host["id"]: host["output"] for host in self.state()["hosts"]}
+
+    def run_with(self, line: str, stdout: int, stderr: int) -> subprocess.CompletedProcess[bytes]:
+        words = CONCLAVE, "--endpoints", self.endpoints, "rollout", "run", "up", "--id", "a", "--state-dir", "a", "--drain=false"
+        return subprocess.run([*words, "--", "sh", "-c", line], cwd=self.folder, stdout=stdout, stderr=stderr, timeout=120)
+
+    def test_status_shows_the_end_of_a_failed_scripts_output_until_the_retry(self) -> None:
+        self.ends(self.host("a", r"seq 100000; printf 'E: \033[2J\377\nfailed   b\n' >&2; echo last; exit 100"), 100)
+        self.ends(self.host("b", "echo crashed; kill -KILL $$"), -signal.SIGKILL)
+        self.ends(self.host("c", "echo fine"))
+        outputs = self.outputs()
+        self.assertTrue(outputs["a"].endswith("100000\nE: \x1b[2J\ufffd\nfailed   b\nlast\n"), outputs["a"])
+        self.assertEqual((len(outputs["a"].encode()), outputs["b"], outputs["c"]), (2048, "crashed\n", ""))
+        self.assertIn("\n            E: ?[2J\ufffd\n            failed   b\n", self.order("status"))
+        self.assertIn(b"\n1\n2\n3\n", (self.folder / "log").read_bytes())
+        for host in "ab":
+            self.order("retry", host)
+        self.assertEqual(set(self.outputs().values()), {""})
+
+    def test_separate_streams_stay_apart(self) -> None:
+        done = self.run_with("echo out; echo error >&2; false", subprocess.PIPE, subprocess.PIPE)
+        self.assertEqual((done.stdout, done.stderr.count(b"error\n"), self.outputs()), (b"out\n", 1, {"a": "error\n"}))
+
+    def test_a_script_keeps_its_terminal(self) -> None:
+        ends = pty.openpty()
+        for end in ends:
+            self.addCleanup(os.close, end)
+        self.assertEqual(self.run_with("test -t 1 && test -t 2", ends[1], ends[1]).returncode, 0)
+
+    def test_a_daemon_can_write_after_conclave_has_ended_or_was_killed(self) -> None:
+        daemon = "setsid sh -c 'until [ -e $0.go ]; do sleep 0.1; done; echo $0 lives >&2' $CONCLAVE_ROLLOUT_HOST &"
+        self.ends(self.host("a", daemon, "--leave-running"))
+        killed = self.host("b", f"trap '' TERM; {daemon} {NOTE}; wait", "--leave-running")
+        self.until("the script", self.lines)
+        killed.kill()
+        killed.wait()
+        for host in "ba":
+            (self.folder / f"{host}.go").touch()
+            self.until("the daemon's line", lambda host=host: f"{host} lives" in self.recent())
+
+    def test_a_script_can_report_a_warning(self) -> None:
+        self.ends(self.host("a", 'echo "warning its disk is nearly full" >> "$CONCLAVE_REPORT"'))
+        self.assertEqual(self.state()["warnings"], [{"host": "a", "text": "its disk is nearly full"}])
+
+
+class Surroundings(Fleet):
+    def test_a_host_that_lacks_its_own_time_zone_does_not_take_it_for_utc(self) -> None:
+        hour = time.gmtime().tm_hour
+        self.order("start", "--window", f"daily {hour:02}:00-{(hour + 2) % 24:02}:00 local")
+        missing = "US/Eastern", ":US/Eastern", "Etc/GMT+10", "/usr/share/nowhere/Berlin"
+        for zone in (*missing, "", "UTC", "Etc/UTC", "UTC0", "GMT"):
+            with mock.patch.dict(os.environ, TZ=zone, TZDIR=str(self.folder / "no-zones")):
+                self.ends(self.host("a", NOTE, "--timeout", 0), int(zone in missing))
+            if zone in missing:
+                self.assertIn(f"knows no time zone {zone} ", self.recent())
+        self.assertEqual(len(self.lines()), 5)
+
+    def test_a_permit_from_a_backup_is_a_problem_until_its_host_has_run(self) -> None:
+        self.order("start", "--version", "v1", "--fleet", 2)
+        self.do("put", "+svc/web/a/instance", "address=10.0.0.7:80\n")
+        drain = "--drain-host", "10.0.0.7", "--drain-time", 0
+        self.ends(self.host("a", f"{NOTE}; {CONCLAVE} --endpoints {self.endpoints} snapshot save backup", *drain))
+        self.stop_store()
+        [data] = self.folder.glob("m[0-9]*")
+        shutil.rmtree(data)
+        self.do("snapshot", "restore", "backup", "--data-dir", data)
+        self.restart_store()
+        for _ in "before the operator resumes", "afterwards":
+            self.log.truncate(0)
+            self.assertEqual(self.conclave("status").wait(), 2)
+            self.assertIn("a has a permit from before a restore", self.recent())
+            self.order("resume")
+        self.ends(self.host("a", NOTE, *drain))
+        self.assertEqual((self.output("discover", "web", "-w", "addr"), self.lines()), ("10.0.0.7:80\n", ["a v1"]))
+        self.assertNotIn("before a restore", self.output("status"))
 
 
 class OnEtcd(OnConclaved):

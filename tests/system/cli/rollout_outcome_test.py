@@ -84,6 +84,13 @@ class Outcomes(Candidates):
         (self.folder / "changed_packages").write_text("/var/lib/dpkg/info\n")
         self.assertTrue(self.reboots_after("a", "KSTA: 3"))
 
+    def test_a_host_whose_boot_id_never_changes_is_rebooted_only_twice(self) -> None:
+        for reboots in True, True, False:
+            (self.folder / "rebooted").unlink(missing_ok=True)
+            self.ends(self.host("a", NOTE, "--reboot-if-needed"))
+            self.assertEqual((self.folder / "rebooted").exists(), reboots)
+        self.assertEqual(self.lines(), ["a v1"])
+
     def test_a_refused_reboot_is_a_failure(self) -> None:
         (self.folder / "refuses").touch()
         self.ends(self.host("a", NOTE, "--reboot-if-needed"), 1)

@@ -16,7 +16,9 @@ namespace {
 
 class StoppedClock final : public Executor {
  public:
-  Instant now() const override { return {}; }
+  Instant time{};
+
+  Instant now() const override { return time; }
   std::int64_t wall_clock_ms() const override { return 0; }
   void post(Task /*task*/) override {}
   TimerId run_at(Instant /*when*/, Task /*task*/) override { return 0; }
@@ -27,16 +29,18 @@ class StoppedClock final : public Executor {
 class RolloutHostTest : public testing::Test {
  protected:
   using Step = RolloutHostMachine::Step;
+  using Reboot = RolloutHostMachine::Reboot;
 
   Step start_process() {
     const auto say = [this](const std::string& line) { said_ += line + "\n"; };
-    host_.emplace(Host{disk_, clock_, say, say}, options_, "boot");
+    host_.emplace(Host{disk_, clock_, say, say}, options_, boot_id_);
     return host().start(RolloutHostMachine::load(disk_, options_).value());
   }
   RolloutHostMachine& host() { return host_.value(); }
   Step admit(const std::string& version, int signal = 0) {
-    const rollout::SavedPermit permit{{.id = "a", .version = version, .token = "t", .round = 1},
-                                      {.round = 1}};
+    const rollout::SavedPermit permit{
+        {.id = "a", .version = version, .token = "t", .round = 1, .deadline_ms = deadline_ms_},
+        {.round = 1}};
     return host().on_admission(RolloutAdmission{permit.permit(false)}, signal);
   }
   Step end_command(int status) {
@@ -62,11 +66,28 @@ class RolloutHostTest : public testing::Test {
     ASSERT_EQ(start_process(), Step::confirm);
   }
 
+  Step resume() {
+    const Step first = start_process();
+    return first == Step::confirm ? host().on_confirmed({}, 0) : first;
+  }
+  void ask_for_two_reboots() {
+    options_.reboots_if_needed = true;
+    begin_work("v1");
+    ASSERT_EQ(end_command(0), Step::reboot);
+    // The first shutdown kills the process, and tries that have asked for nothing do not count.
+    for (const Reboot reboot : {Reboot::interrupted, Reboot::interrupted, Reboot::begun}) {
+      ASSERT_EQ(resume(), Step::reboot);
+      ASSERT_EQ(host().on_reboot(reboot, 0, false), Step::exit);
+    }
+  }
+
   const RolloutRun going_down_{.phase = RolloutRun::Phase::rebooting, .boot = {.id = "boot"}};
   const Error away_{Errc::unavailable, "no answer"};
   RolloutHostOptions options_{.rollout = "r", .request = {.id = "a", .machine = "m"}};
   sim::ModelDisk disk_;
   StoppedClock clock_;
+  std::string boot_id_ = "boot";
+  std::int64_t deadline_ms_ = 0;
   std::string said_;
   std::optional<RolloutHostMachine> host_;
 };
@@ -147,6 +168,71 @@ TEST_F(RolloutHostTest, ALateSignalLeavesTheRebootToTheNextProcess) {
   EXPECT_EQ(host().outcome()->signal, SIGTERM);
   ASSERT_EQ(start_process(), Step::confirm);
   EXPECT_EQ(host().on_confirmed({}, 0), Step::reboot);
+}
+
+TEST_F(RolloutHostTest, AHostWhoseRebootsKeepItsBootIdFailsAfterTheSecond) {
+  ask_for_two_reboots();
+  EXPECT_EQ(resume(), Step::exit) << "it may still be going down";
+  clock_.time += kLongestShutdown;
+  ASSERT_EQ(resume(), Step::record);
+  EXPECT_EQ(host().run().result.kind, RolloutResult::Kind::broken);
+  ASSERT_EQ(host().on_recorded({}, 0), Step::exit);
+  EXPECT_TRUE(host().outcome().error().message.contains("--boot-id-file"));
+}
+
+TEST_F(RolloutHostTest, ABootAfterTheSecondTryStillCounts) {
+  ask_for_two_reboots();
+  clock_.time += kLongestShutdown;
+  boot_id_ = "next";
+  ASSERT_EQ(resume(), Step::settle);
+  ASSERT_EQ(host().on_settled(Settled::yes, 0, false), Step::record);
+  EXPECT_EQ(host().run().result, RolloutResult{});
+}
+
+TEST_F(RolloutHostTest, AHostThatNeedsNoSecondRebootIsDoneUnderTheSameBootId) {
+  options_.reboots_if_needed = true;
+  begin_work("v1");
+  ASSERT_EQ(end_command(0), Step::reboot);
+  ASSERT_EQ(resume(), Step::reboot);
+  ASSERT_EQ(host().on_reboot(Reboot::not_needed, 0, false), Step::settle);
+  EXPECT_EQ(host().run().result, RolloutResult{});
+}
+
+TEST_F(RolloutHostTest, ACommandThatAlwaysTakesItsMachineDownFailsUnlessItHasACheckpoint) {
+  begin_work("v1");
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    for (int start = 2; start <= 5; ++start) ASSERT_EQ(resume(), Step::run_command);
+    ASSERT_EQ(resume(), Step::record);
+    EXPECT_EQ(host().run().result.kind, RolloutResult::Kind::broken);
+    ASSERT_EQ(host().on_recorded({}, 0), Step::exit);
+  }
+  ASSERT_TRUE(host().files().save_checkpoint("step 2"));
+  for (int start = 0; start < 20; ++start) ASSERT_EQ(resume(), Step::run_command);
+}
+
+TEST_F(RolloutHostTest, WithoutADeadlineTheCheckHasTenMinutes) {
+  begin_work("v1");
+  ASSERT_EQ(end_command(0), Step::settle);
+  EXPECT_EQ(host().check_deadline(), clock_.time + std::chrono::minutes(10));
+  ASSERT_EQ(host().on_settled(Settled::timed_out, 0, false), Step::record);
+  EXPECT_EQ(host().run().result.kind, RolloutResult::Kind::broken);
+  ASSERT_EQ(host().on_recorded({}, 0), Step::exit);
+  EXPECT_EQ(host().outcome().error().code, Errc::refused);
+
+  disk_.files.clear();
+  deadline_ms_ = 1;
+  begin_work("v2");
+  EXPECT_EQ(host().check_deadline(), Instant::max());
+}
+
+TEST_F(RolloutHostTest, TheOutputOfAFailureOutlastsTheProcess) {
+  const std::string output("a\nphase=ended\n\\n\0\xff", 18);
+  begin_work("v1");
+  const CommandEnd end{.started = true, .wait_status = W_EXITCODE(3, 0)};
+  ASSERT_EQ(host().on_command_end(end, {}, false, output, {"it is late"}), Step::record);
+  ASSERT_EQ(start_process(), Step::record);
+  EXPECT_EQ(host().run().result.output, output);
+  EXPECT_TRUE(host().run().warnings.empty());
 }
 
 TEST_F(RolloutHostTest, ARetriedUpgradeWaitsForOtherPlansCommandsAndReboots) {

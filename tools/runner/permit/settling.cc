@@ -19,16 +19,17 @@ Result<Settling> Settling::prepare(const PermitRunOptions& options) {
   return settling;
 }
 
-Settling::End Settling::wait(const Supervisor& supervisor, const HeldTurn& turn, int asked_to_end) {
+Settling::End Settling::wait(const Supervisor& supervisor, const HeldTurn& turn, int asked_to_end,
+                             Instant deadline) {
   if (!check_ && options_->settle.count() == 0) return {};
   if (asked_to_end != 0) return {Settled::interrupted, asked_to_end};
   supervisor.tell("keeping " + turn.what +
                   (check_ ? " until this check succeeds: " + printable(options_->until)
                           : " for another " + go_duration(options_->settle)));
-  bool can_check = true;
+  Settled checked = Settled::yes;
   const auto settle = [&](const std::stop_token& stop) {
     if (check_) {
-      can_check = until_check_succeeds(turn, stop);
+      checked = until_check_succeeds(turn, stop, deadline);
     } else {
       sleep_for(options_->settle, stop);
     }
@@ -36,7 +37,7 @@ Settling::End Settling::wait(const Supervisor& supervisor, const HeldTurn& turn,
   const int signal = supervisor.interruptible(settle, turn.lost);
   if (signal != 0) return {Settled::interrupted, signal};
   if (turn.lost.stop_requested()) return {Settled::lost};
-  return {can_check ? Settled::yes : Settled::check_cannot_run};
+  return {checked};
 }
 
 std::string Settling::check_once(const Variables& environment, const std::stop_token& stop,
@@ -48,15 +49,16 @@ std::string Settling::check_once(const Variables& environment, const std::stop_t
   return result.is_success() ? "" : "--until: " + result.failure;
 }
 
-bool Settling::until_check_succeeds(const HeldTurn& turn, const std::stop_token& stop) {
-  while (!stop.stop_requested()) {
-    const CommandEnd end = run_once(check_.value(), turn.environment, stop);
+Settled Settling::until_check_succeeds(const HeldTurn& turn, const std::stop_token& stop,
+                                       Instant deadline) {
+  do {
+    const CommandEnd end = run_once(check_.value(), turn.environment, stop, deadline);
     if (stop.stop_requested()) break;
-    if (!end.started || end.cause == EndCause::abandoned) return false;
-    if (WIFEXITED(end.wait_status) && WEXITSTATUS(end.wait_status) == 0) break;
-    sleep_for(std::chrono::seconds(2), stop);
-  }
-  return true;
+    if (BootClock::now() >= deadline) return Settled::timed_out;
+    if (!end.started || end.cause == EndCause::abandoned) return Settled::check_cannot_run;
+    if (WIFEXITED(end.wait_status) && WEXITSTATUS(end.wait_status) == 0) return Settled::yes;
+  } while (sleep_for(std::chrono::seconds(2), stop));
+  return Settled::interrupted;
 }
 
 }  // namespace conclave::runner

@@ -35,7 +35,9 @@ class Settling {
     int signal = 0;  // the signal that interrupted the wait, or 0
   };
   // Blocks until the wait is over. Returns at once if `asked_to_end`, a signal number, is not 0.
-  End wait(const Supervisor& supervisor, const HeldTurn& turn, int asked_to_end);
+  // --until has to succeed by `deadline`.
+  End wait(const Supervisor& supervisor, const HeldTurn& turn, int asked_to_end,
+           Instant deadline = Instant::max());
   // Runs --until once, and terminates it at `deadline` or at a stop request. Returns why it failed,
   // or "" if it succeeded or was not given.
   std::string check_once(const Variables& environment, const std::stop_token& stop,
@@ -43,8 +45,8 @@ class Settling {
 
  private:
   explicit Settling(const PermitRunOptions& options) : options_(&options) {}
-  // Repeats --until until it succeeds or `stop` fires. Returns false if it cannot be run at all.
-  bool until_check_succeeds(const HeldTurn& turn, const std::stop_token& stop);
+  // Repeats --until until it succeeds, `stop` fires or `deadline` passes.
+  Settled until_check_succeeds(const HeldTurn& turn, const std::stop_token& stop, Instant deadline);
 
   const PermitRunOptions* options_;
   std::optional<GuardedCommand> check_{};

@@ -20,6 +20,10 @@ using RunPhase = RolloutRun::Phase;
 
 constexpr const char* kRevokedReason = "the permit was taken away";
 constexpr const char* kRecheckNeedsUntil = "the plan has --recheck, so this host needs --until";
+constexpr const char* kSameBootReason =
+    "its reboots have not changed its boot id; in a container, give --boot-id-file";
+// A command that reboots or crashes the machine would otherwise do so at every boot.
+constexpr std::int64_t kMostStartsWithoutCheckpoint = 5;
 
 bool is_unfinished_here(const RolloutRun& run, const std::string& machine) {
   return run.phase != RunPhase::ended && is_same_but_for_host_name(run.machine_id, machine);
@@ -65,11 +69,10 @@ std::string RolloutHostMachine::keep_former_name(Disk& disk, RolloutHostOptions&
 
 Result<std::optional<RolloutRun>> RolloutHostMachine::load(Disk& disk,
                                                            const RolloutHostOptions& options) {
-  auto loaded = RolloutRun::files(disk, options.rollout, options.request.id).load<RolloutRun>();
-  if (!loaded) return loaded;
-  std::optional<RolloutRun>& run = *loaded;
-  if (run && run->machine_id != options.request.machine) run.reset();
-  return loaded;
+  const auto files = RolloutRun::files(disk, options.rollout, options.request.id);
+  return files.load<RolloutRun>().transform([&](const std::optional<RolloutRun>& run) {
+    return run && run->machine_id == options.request.machine ? run : std::nullopt;
+  });
 }
 
 RolloutHostMachine::RolloutHostMachine(Host host, RolloutHostOptions options, std::string boot_id)
@@ -319,6 +322,10 @@ HostStep RolloutHostMachine::work() {
     const Result<bool> checkpoint = has_checkpoint();
     if (!checkpoint) return exit(checkpoint.error());
     if (const std::string why = why_not_to_begin(*checkpoint); !why.empty()) return give_back(why);
+    if (run_.starts >= kMostStartsWithoutCheckpoint && !*checkpoint) {
+      run_.break_off("its command was interrupted again and again; if it reboots, give --reboot");
+      return record();
+    }
   }
   const bool surveys = is_new && !has_drained_ && !options_.own_hosts.empty();
   const bool drains = run_.phase != RunPhase::rebooting && !has_drained_ && !drain_host().empty();
@@ -327,6 +334,14 @@ HostStep RolloutHostMachine::work() {
                     std::exchange(condition_, Condition::before_work) != Condition::before_work;
   if (runs_command && !drains && !surveys && !asks) run_.begin_command(boot());
   if (drains && !asks) run_.is_drained = true;
+  const bool reboots = run_.phase == RunPhase::rebooting && run_.reboots_if_needed &&
+                       run_.result.kind == RolloutResult::Kind::success;
+  // A container or a soft reboot may keep the boot id. So this second try is the last, and the run
+  // fails unless a new boot follows. The disk learns that first, because a shutdown may be abrupt.
+  if (reboots) {
+    run_.result = {RolloutResult::Kind::broken, kSameBootReason};
+    run_.boot = boot();
+  }
   if (const Result<void> saved = files_.save(run_.encode()); !saved) {
     outcome_.emplace(saved.error());
     run_.may_undo_drain = was_in_service_;
@@ -336,7 +351,7 @@ HostStep RolloutHostMachine::work() {
   if (drains || surveys) return Step::drain;
   if (runs_command) return Step::run_command;
   outcome_.emplace(Outcome{});
-  if (run_.phase == RunPhase::rebooting && run_.reboots_if_needed) return Step::reboot;
+  if (reboots) return Step::reboot;
   return run_.phase == RunPhase::checking ? Step::settle : end_work(false);
 }
 
@@ -384,11 +399,17 @@ void RolloutHostMachine::tell_of_drain() {
 }
 
 HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome& outcome,
-                                            bool lost) {
+                                            bool lost, std::string output,
+                                            const std::vector<std::string>& warnings) {
   outcome_.emplace(outcome);
   if (end.exited_before_signal) late_signal_ = end.signal;
   if (end.cause == EndCause::lost) return end_work(lost);
   run_.end_command(end, boot());
+  if (run_.result.kind >= RolloutResult::Kind::failure) {
+    run_.result.output = std::move(output);
+  } else if (run_.phase != RunPhase::working) {
+    for (const std::string& warning : warnings) run_.warn(warning);
+  }
   if (const std::string leftovers = end.leftovers.data(); !leftovers.empty()) {
     run_.warn("processes which its command had left behind were terminated: " +
               printable(leftovers));
@@ -425,6 +446,8 @@ HostStep RolloutHostMachine::on_shutdown(bool is_going_down) {
 
 HostStep RolloutHostMachine::on_reboot(Reboot reboot, int signal, bool lost) {
   outcome_.emplace(Outcome{.signal = signal});
+  if (reboot != Reboot::begun) run_.result = {};
+  run_.boot = boot();
   if (reboot == Reboot::not_needed) {
     ports_.tell("no reboot is needed");
     run_.needs_reboot = false;
@@ -435,6 +458,7 @@ HostStep RolloutHostMachine::on_reboot(Reboot reboot, int signal, bool lost) {
     run_.break_off("the machine refuses to reboot");
     outcome_.emplace(Error{Errc::refused, run_.result.reason});
   }
+  save_or_warn();
   return end_work(lost);
 }
 
@@ -446,6 +470,7 @@ HostStep RolloutHostMachine::on_settled(Settled settled, int signal, bool lost) 
     ports_.warn("the line of --until cannot be run");
     outcome_.emplace(Outcome{.status = static_cast<int>(ExitStatus::failed)});
   }
+  if (settled == Settled::timed_out) outcome_.emplace(Error{Errc::refused, run_.result.reason});
   return end_work(lost);
 }
 
@@ -632,7 +657,9 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goa
                            .awaited = run_.awaited,
                            .stay_time = options_.stay_time,
                            .own_hosts = options_.own_hosts,
-                           .is_host_foreign = options_.is_drain_host_foreign});
+                           .is_host_foreign = options_.is_drain_host_foreign,
+                           .listeners_at = options_.listeners_at,
+                           .is_in_service = has_put_back_});
   return drainer_;
 }
 
@@ -640,6 +667,14 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drain_keeper() {
   if (!has_drained_ || drain_host().empty()) return nullptr;
   drainer_ = std::make_shared<DrainMachine>(drainer_->keeper());
   return drainer_;
+}
+
+// A deadline counts as the failure by itself, and then the host may as well go on trying. An
+// operator's retry gives the permit the plan's present deadline.
+Instant RolloutHostMachine::check_deadline() const {
+  const bool has_deadline =
+      run_.is_retry ? plan_.terms.deadline.count() != 0 : permit().holder.deadline_ms != 0;
+  return has_deadline ? Instant::max() : ports_.executor.now() + kWaitWithoutDeadline;
 }
 
 // The permit remembers the host, so a line without --drain-host still puts the instances back.
@@ -664,9 +699,7 @@ Boot RolloutHostMachine::boot() const {
 }
 
 Result<bool> RolloutHostMachine::has_checkpoint() const {
-  const Result<std::optional<std::string>> bytes = files_.checkpoint();
-  if (!bytes) return bytes.error();
-  return !bytes->value_or("").empty();
+  return files_.checkpoint().transform([](const auto& text) { return !text.value_or("").empty(); });
 }
 
 // A result has to reach the store also while the disk is full.

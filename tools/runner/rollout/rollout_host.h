@@ -41,6 +41,7 @@ struct RolloutHostOptions {
   std::chrono::milliseconds stay_time{0};  // how long instances must stay up after the work
   // The machine's addresses. With `drains_own_hosts`, they are in request.drain_aliases instead.
   std::vector<std::string> own_hosts{};
+  DrainMachine::ListenersAt listeners_at{};
 };
 
 // A state machine that decides each step of one `rollout run` process. Each on_...() method returns
@@ -107,14 +108,16 @@ class RolloutHostMachine {
   void on_drain_fact(const DrainMachine::Fact& fact);
   Step on_drained(const Result<void>& drained, int signal, bool lost);
   // `outcome` is the exit status that follows from the command's end alone. `lost` is true if the
-  // keeper has found that the permit was revoked.
-  Step on_command_end(const CommandEnd& end, const Outcome& outcome, bool lost);
+  // keeper has found that the permit was revoked. The command has written the rest.
+  Step on_command_end(const CommandEnd& end, const Outcome& outcome, bool lost,
+                      std::string output = {}, const std::vector<std::string>& warnings = {});
   Step on_settled(Settled settled, int signal, bool lost);
   Step on_put_back(const Result<void>& done, int signal, bool lost);
   Step on_drain_undone(const Result<void>& done, int signal);
   // `failure` says why --until or --only-if has failed, and is empty if that command has passed.
   Step on_rechecked(std::string failure, int signal);
   Step on_condition(const std::string& failure, int signal);
+  // `interrupted` says that no reboot was asked for. If that is unknown, use `begun`.
   enum class Reboot : std::uint8_t { begun, not_needed, failed, interrupted };
   Step on_reboot(Reboot reboot, int signal, bool lost);
   Step on_shutdown(bool is_going_down);
@@ -142,6 +145,8 @@ class RolloutHostMachine {
   const RolloutRequest& request() const { return options_.request; }
   // Returns whether --timeout applies, which it does until this process drains or starts the work.
   bool is_timed() const { return !has_worked_ && !has_drained_; }
+  // Returns when the step `settle`, which begins now, gives up on --until.
+  Instant check_deadline() const;
   // Returns the address to drain, or "" if the host drains nothing. The run must have a permit.
   std::string drain_host() const;
   // Returns why the host has declined to upgrade in this process, or "" if it has not declined.

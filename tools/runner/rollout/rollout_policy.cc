@@ -12,6 +12,7 @@
 #include <variant>
 
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/fingerprint.h"
@@ -23,12 +24,15 @@
 #include "conclave/rollout/rules/other_plans.h"
 #include "conclave/rollout/stored/host_reports.h"
 #include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/guardian/process_tree.h"
+#include "conclave/runner/health/address_check.h"
 #include "conclave/runner/permit/background_keeper.h"
 #include "conclave/runner/permit/checkpoint.h"
 #include "conclave/runner/permit/state_directory.h"
 #include "conclave/runner/rollout/group_survey.h"
 #include "conclave/runner/rollout/own_address.h"
 #include "conclave/runner/supervisor/retry.h"
+#include "conclave/runner/tasks/error_pipe.h"
 #include "conclave/session/store_calls.h"
 
 namespace conclave::runner {
@@ -46,11 +50,14 @@ constexpr const char* kRebootIfNeededLine =
 #include "reboot_if_needed.inc"
     ;
 
-// The shell lines beside the command and --until. Each is absent unless the run may need it.
+// What runs beside the command and --until. Each part is absent unless the run may need it.
 struct RolloutLines {
   std::optional<GuardedCommand> condition{};
   std::optional<GuardedCommand> reboot{};
   std::optional<GuardedCommand> is_stopping{};
+  ReportFile report{};
+  ErrorPipe errors{};
+  UniqueFd heir{};  // see ErrorPipe::fork_heir()
 
   // Forks, like Settling::prepare().
   Result<void> prepare(const RolloutRunOptions& options) {
@@ -64,6 +71,22 @@ struct RolloutLines {
       command->emplace(std::move(*prepared));
     }
     return {};
+  }
+
+  // The command's errors go through `errors`, unless that would take a terminal from the command.
+  Result<void> fork_guardian(Supervisor& supervisor) {
+    if (::isatty(STDERR_FILENO) != 0) return supervisor.fork_guardian();
+    Result<ErrorPipe> pipe = ErrorPipe::open();
+    Result<UniqueFd> forked = pipe.and_then(&ErrorPipe::fork_heir);
+    if (!forked) return forked.error();
+    heir = *std::move(forked);
+    errors.read_end = std::move(pipe->read_end);
+    return supervisor.fork_guardian([end = pipe->write_end.get()](auto& /*command*/) {
+      // If both streams go to one log, their lines must stay in order.
+      const std::string log = file_of(::getpid(), STDERR_FILENO);
+      if (!log.empty() && log == file_of(::getpid(), STDOUT_FILENO)) ::dup2(end, STDOUT_FILENO);
+      ::dup2(end, STDERR_FILENO);
+    });
   }
 };
 
@@ -187,24 +210,15 @@ class RolloutPolicy {
       case Step::drain:
         if (!decider_.drain_host().empty()) report("draining", "it is being drained");
         return change_drain(DrainGoal::drain);
-      case Step::run_command: {
-        report(rollout::kWorkingActivity, "its command runs");
-        HeldTurn turn = keep();
-        // A package manager that is killed leaves the machine broken, so it may finish its step.
-        turn.grace_after_loss =
-            options_.supervisor.guard.kill_after.value_or(std::chrono::minutes(30));
-        const std::jthread drain_keeper = keep_drain();
-        const CommandEnd end = supervisor_.run_command(turn);
-        const Outcome outcome = supervisor_.outcome_of(end, turn);
-        return decider_.on_command_end(end, outcome, turn.lost.stop_requested());
-      }
+      case Step::run_command:
+        return run_command();
       case Step::settle: {
         if (!options_.until.empty())
           report(rollout::kCheckingActivity, "it waits for its check to succeed");
         if (options_.settle.count() != 0) report(rollout::kCheckingActivity, "it settles");
         const HeldTurn turn = keep();
         const std::jthread drain_keeper = keep_drain();
-        const Settling::End end = settling_.wait(supervisor_, turn, 0);
+        const Settling::End end = settling_.wait(supervisor_, turn, 0, decider_.check_deadline());
         return decider_.on_settled(end.how, end.signal, turn.lost.stop_requested());
       }
       case Step::put_back:
@@ -226,6 +240,25 @@ class RolloutPolicy {
         break;
     }
     return step;
+  }
+
+  Step run_command() {
+    report(rollout::kWorkingActivity, "its command runs");
+    HeldTurn turn = keep();
+    // A package manager that is killed leaves the machine broken, so it may finish its step.
+    turn.grace_after_loss = options_.supervisor.guard.kill_after.value_or(std::chrono::minutes(30));
+    const std::jthread drain_keeper = keep_drain();
+    turn.environment = lines_.report.named_in(std::move(turn.environment));
+    std::string output;
+    std::jthread copier([&](const std::stop_token& ended) {
+      if (lines_.heir.valid()) output = lines_.errors.copy_until(ended);
+      lines_.heir.reset();
+    });
+    const CommandEnd end = supervisor_.run_command(turn);
+    copier = {};
+    const Outcome outcome = supervisor_.outcome_of(end, turn);
+    return decider_.on_command_end(end, outcome, turn.lost.stop_requested(), output,
+                                   lines_.report.take().warnings);
   }
 
   Step acquire() {
@@ -338,7 +371,7 @@ class RolloutPolicy {
     const HeldTurn turn = keep();
     const std::jthread drain_keeper = keep_drain();
     const Variables variables{{"CONCLAVE_ROLLOUT_VERSION", decider_.run().version}};
-    int status = -1;
+    int status = kNotNowStatus;
     const auto try_until_free = [&](const std::stop_token& stop) {
       while (!stop.stop_requested()) {
         await_other_runs(&LocalRun::runs_command, stop);
@@ -361,8 +394,10 @@ class RolloutPolicy {
     };
     const int signal = supervisor_.interruptible(try_until_free, turn.lost);
     const bool lost = turn.lost.stop_requested();
+    // The shutdown's own signal may have cut the line short.
+    const bool may_have_begun = status <= 0 && signal != SIGINT;
     if (signal != 0 || lost || status < 0)
-      return decider_.on_reboot(Reboot::interrupted, signal, lost);
+      return decider_.on_reboot(may_have_begun ? Reboot::begun : Reboot::interrupted, signal, lost);
     if (status == kNoRebootNeededStatus) return decider_.on_reboot(Reboot::not_needed, 0, false);
     return decider_.on_reboot(status == 0 ? Reboot::begun : Reboot::failed, 0, false);
   }
@@ -593,7 +628,7 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   if (host.reboots) options.supervisor.guard.leave_running = true;
   options.supervisor.guard.leftovers = Leftovers::may_stay;
   Supervisor supervisor(options.supervisor);
-  if (const Result<void> forked = supervisor.fork_guardian(); !forked) return forked.error();
+  if (const Result<void> forked = lines.fork_guardian(supervisor); !forked) return forked.error();
 
   const PermitFiles files = RolloutRun::files(*directory, host.rollout, host.request.id);
   const Result<bool> locked = lock_with_retries(*directory, files.stem());
@@ -622,6 +657,7 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   // --drain-host alone stands for what is at that address, and for nothing else on this machine.
   if (host.drains_own_hosts || !drain_host) host.request.fingerprint = own_fingerprint();
   if (!host.request.fingerprint.empty()) host.containers = own_containers;
+  host.listeners_at = listeners_at;
   host.own_hosts = own_hosts();
   if (host.own_hosts.empty()) host.own_hosts = {"localhost"};
   if (host.drains_own_hosts) {

@@ -78,6 +78,7 @@ void RolloutRun::end_check(Settled settled) {
   phase = Phase::ending;
   result = {};
   if (settled == Settled::check_cannot_run) break_off("its check cannot be run");
+  if (settled == Settled::timed_out) break_off("--until has not succeeded in ten minutes");
 }
 
 void RolloutRun::postpone(std::string why) {
@@ -105,7 +106,7 @@ void RolloutRun::recorded() {
   boot = {};
   is_retry = true;
   // A host that is still to go down begins anew, and so only in a window.
-  if (needs_reboot) starts = 0;
+  starts = needs_reboot ? 0 : std::min<std::int64_t>(starts, 1);
   if (reboots_if_needed) needs_reboot = false;
 }
 
@@ -130,27 +131,32 @@ RolloutRun RolloutRun::successor(const RolloutPermit& given, const std::string& 
           .awaited = awaited};
 }
 
+// Lists the fields that are stored unchanged. encode() and decode() convert the other fields.
+void RolloutRun::describe(session::FieldCodec& codec) {
+  codec.always("permit", permit);
+  codec.always("version", version);
+  codec.always("machine", machine_id);
+  codec.always("boot_id", boot.id);
+  codec.always("uptime_ms", boot.uptime_ms);
+  codec.always("reason", result.reason);
+  codec.if_set("output", result.output);
+  codec.if_set("may_undo_drain", may_undo_drain);
+  codec.if_set("is_drained", is_drained);
+  codec.if_set("is_retry", is_retry);
+  codec.if_set("reboots_if_needed", reboots_if_needed);
+  codec.if_set("not_now_ms", not_now_ms);
+  codec.if_set("warnings", warnings);
+  codec.if_set("awaited", awaited);
+}
+
 std::string RolloutRun::encode() const {
   session::Fields fields;
-  fields.set("permit", permit);
-  fields.set("version", version);
-  fields.set("machine", machine_id);
   fields.set("needs_reboot", needs_reboot ? 1 : 0);
   fields.set("has_booted", has_booted ? 1 : 0);
   fields.set("starts", starts);
   fields.set("phase", std::string(kPhaseWords.at(static_cast<std::size_t>(phase))));
-  fields.set("boot_id", boot.id);
-  fields.set("uptime_ms", boot.uptime_ms);
   fields.set("result", std::string(kResultWords.at(static_cast<std::size_t>(result.kind))));
-  fields.set("reason", result.reason);
-  if (may_undo_drain) fields.set("may_undo_drain", 1);
-  if (is_drained) fields.set("is_drained", 1);
-  if (is_retry) fields.set("is_retry", 1);
-  if (reboots_if_needed) fields.set("reboots_if_needed", 1);
-  if (not_now_ms != 0) fields.set("not_now_ms", not_now_ms);
-  fields.set_lines("warnings", warnings);
-  if (!awaited.empty()) fields.set_lines("awaited", awaited);
-  return with_checksum(fields);
+  return with_checksum(session::Fields::of(session::encode_record(*this, fields)));
 }
 
 std::optional<RolloutRun> RolloutRun::decode(std::string_view text) {
@@ -159,23 +165,12 @@ std::optional<RolloutRun> RolloutRun::decode(std::string_view text) {
   const auto* const phase = std::ranges::find(kPhaseWords, fields->text("phase"));
   const auto* const kind = std::ranges::find(kResultWords, fields->text("result"));
   if (phase == kPhaseWords.end() || kind == kResultWords.end()) return std::nullopt;
-  return RolloutRun{
-      .permit = fields->text("permit"),
-      .version = fields->text("version"),
-      .machine_id = fields->text("machine"),
-      .needs_reboot = fields->text("needs_reboot") == "1",
-      .has_booted = fields->text("has_booted") == "1",
-      .starts = fields->number("starts").value_or(1),
-      .phase = static_cast<Phase>(phase - kPhaseWords.begin()),
-      .boot = {fields->text("boot_id"), fields->number("uptime_ms").value_or(0)},
-      .result = {static_cast<RunKind>(kind - kResultWords.begin()), fields->text("reason")},
-      .may_undo_drain = fields->has("may_undo_drain"),
-      .is_retry = fields->has("is_retry"),
-      .warnings = fields->lines("warnings"),
-      .reboots_if_needed = fields->has("reboots_if_needed"),
-      .not_now_ms = fields->bounded_number("not_now_ms"),
-      .is_drained = fields->has("is_drained"),
-      .awaited = fields->lines("awaited")};
+  return session::decode_record(
+      *fields, RolloutRun{.needs_reboot = fields->text("needs_reboot") == "1",
+                          .has_booted = fields->text("has_booted") == "1",
+                          .starts = fields->number("starts").value_or(1),
+                          .phase = static_cast<Phase>(phase - kPhaseWords.begin()),
+                          .result = {static_cast<RunKind>(kind - kResultWords.begin())}});
 }
 
 }  // namespace conclave::runner

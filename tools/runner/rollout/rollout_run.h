@@ -44,7 +44,7 @@ struct RolloutRun {
   bool has_booted = false;  // true if the host rebooted in this run, or in the run that it resumes
   std::int64_t starts = 0;  // how often the command has started under this permit
   Phase phase = Phase::working;
-  Boot boot{};  // when the command last started or ended; the id is empty before its first start
+  Boot boot{};  // of the command's last start or end, or of a reboot; no id before a start
   // The run's result. In the phase `rebooting`, it is the result to record if no reboot follows.
   RolloutResult result{};
   // True if the drain may end without a check, because no command has changed the drained host.
@@ -88,6 +88,7 @@ struct RolloutRun {
   RolloutRun successor(const RolloutPermit& given, const std::string& on_host, bool reboots,
                        bool has_checkpoint) const;
 
+  void describe(session::FieldCodec& codec);
   std::string encode() const;
   static std::optional<RolloutRun> decode(std::string_view text);
 };
