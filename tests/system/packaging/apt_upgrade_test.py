@@ -1,6 +1,7 @@
 """hooks/apt/upgrade with the real apt and dpkg. They work in a directory of the test, so it needs no root."""
 import fcntl
 import hashlib
+import json
 import os
 import pathlib
 import shutil
@@ -129,6 +130,39 @@ class AptUpgrade(Rig):
         self.publish("kernel", 2, "Depends: image\n")
         self.succeed(UPGRADE)
         self.assertEqual(self.installed(), ["app 1", "image 2", "kernel 2"])
+
+    def test_status_names_what_apt_has_kept_back_unless_that_was_asked_for(self) -> None:
+        for name in "held", "pinned", "shop":
+            self.publish(name, 1)
+        self.succeed(UPGRADE, "held", "pinned", "shop")
+        self.succeed("apt-mark", "hold", "held")
+        (self.root / "etc/apt/preferences.d/pin").write_text("Package: pinned\nPin: version 1\nPin-Priority: 1001\n")
+        for name in "app", "held", "pinned", "shop":
+            self.publish(name, 2, "Depends: library\n" * (name in ("app", "shop")))
+        self.start_store(BIN / "conclaved")
+        for version, warnings in ("1", ["apt has kept back these updates: app shop"]), ("2", []):
+            self.do("rollout", "start", "upgrades", "--version", version, "--fleet", "1")
+            self.succeed(BIN / "conclave", "--endpoints", self.endpoints, "rollout", "run", "upgrades", "--state-dir", "state", "--", UPGRADE)
+            state = json.loads(self.output("rollout", "status", "upgrades", "-w", "json"))
+            self.assertEqual(([each["text"] for each in state["warnings"]], state["done"]), (warnings, 1))
+            self.publish("library", 1)
+        self.assertEqual(self.installed(), ["app 2", "held 1", "library 1", "pinned 1", "shop 2"])
+
+    def test_settings_among_the_arguments_apply_to_the_lists_too(self) -> None:
+        allowed = "Acquire::AllowReleaseInfoChange"
+        (self.folder / "allow.conf").write_text(f"{allowed} true;\n")
+        arguments = ((), ("--allow-releaseinfo-change",), ("--allow-releaseinfo-change-label", "app"), ("-o", f"{allowed}=true"),
+                     (f"-o{allowed}=true", "--purge"), ("-c", "allow.conf"))
+        for version, words in enumerate(arguments, 2):
+            self.publish("app", version)
+            packages = (self.mirror / "Packages").read_bytes()
+            (self.mirror / "Release").write_text(f"Label: {version}\nDate: Sat, 0{version} Jan 2000 00:00:00 UTC\n"
+                                                 f"SHA256:\n {hashlib.sha256(packages).hexdigest()} {len(packages)} Packages\n")
+            os.utime(self.mirror / "Release", (version * 1000,) * 2)
+            if version == 3:
+                self.assertEqual(self.start(*self.host, UPGRADE).wait(), 100, self.recent())
+            self.succeed(UPGRADE, *words)
+            self.assertEqual(self.installed(), [f"app {version}"])
 
     def test_it_removes_a_package_only_if_that_is_allowed(self) -> None:
         self.publish("library", 1)
