@@ -1,9 +1,11 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
 #include <optional>
 #include <stop_token>
 #include <utility>
+#include <vector>
 
 #include "conclave/base/lifetime.h"
 #include "conclave/base/timeout.h"
@@ -29,9 +31,14 @@ class TxnSteps {
   Self& when(Compare compare) & CONCLAVE_LIFETIME_BOUND { return add(steps_.compares, compare); }
   Self& then(Op op) & CONCLAVE_LIFETIME_BOUND { return add(steps_.success, op); }
   Self& otherwise(Op op) & CONCLAVE_LIFETIME_BOUND { return add(steps_.failure, op); }
+  Self& when(std::same_as<std::vector<Compare>> auto all) & CONCLAVE_LIFETIME_BOUND {
+    for (Compare& compare : all) add(steps_.compares, compare);
+    return static_cast<Self&>(*this);
+  }
   // The same for a temporary, so that the compiler warns of a chain that lacks its commit().
-  [[nodiscard]] Self&& when(Compare compare) && CONCLAVE_LIFETIME_BOUND {
-    return std::move(when(std::move(compare)));
+  template <class Conditions = Compare>
+  [[nodiscard]] Self&& when(Conditions conditions) && CONCLAVE_LIFETIME_BOUND {
+    return std::move(when(std::move(conditions)));
   }
   [[nodiscard]] Self&& then(Op op) && CONCLAVE_LIFETIME_BOUND {
     return std::move(then(std::move(op)));

@@ -68,7 +68,7 @@ struct SessionOptions {
 // whose creation or removal was never acknowledged; what it could not remove ends with the lease.
 //
 // Lasting sessions. With SessionOptions::lasting, this handle opens a new session after each loss,
-// until you close it. A Mutex, SharedMutex, MultiMutex, Semaphore or Election that was made on the
+// until you close it. A mutex of any kind, a Semaphore or an Election that was made on the
 // handle uses the newest session for each acquisition, and a ShardMember joins again. Once needs a
 // plain Session, and answers invalid_argument on a lasting one.
 //
@@ -155,7 +155,8 @@ class Session {
   // Errors: unknown_outcome: no answer within `timeout`; the session goes on trying. After
   // session_lost or a refusal of the store, the value is not kept, and an earlier one still is.
   Result<void> keep(std::string key, std::string value, Timeout timeout = std::chrono::seconds(5));
-  // Deletes a key of keep(), unless somebody else has written it since. Errors: as of keep().
+  // Deletes a key of keep(), unless somebody else has written it since. Errors: as of keep(). If
+  // an earlier write got no answer and arrives later, the key is back until the session ends.
   Result<void> stop_keeping(std::string key, Timeout timeout = std::chrono::seconds(5));
 
   // Revokes the lease. Everything that depends on the session ends at once, first in this process,
