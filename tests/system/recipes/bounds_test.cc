@@ -2,11 +2,13 @@
 // callback blocks the loop thread.
 
 #include <atomic>
+#include <format>
 #include <functional>
 #include <future>
 #include <list>
 #include <mutex>
 #include <stdexcept>
+#include <string_view>
 #include <thread>
 #include <tuple>
 #include <utility>
@@ -15,6 +17,7 @@
 #include "conclave/client/txn.h"
 #include "conclave/lock/detached_lock.h"
 #include "conclave/lock/lock_list.h"
+#include "conclave/lock/recursive_mutex.h"
 #include "conclave/registry/host_override.h"
 #include "conclave/rollout/rollout.h"
 
@@ -194,6 +197,7 @@ void call_until_stopped(Calls& calls, Client& client, test::Handles& all,
   WITHIN(kShort, Election::hand_over(client, "e", "other", stop));
   WITHIN(kShort, Once(all.session, "j", {.every = 1h}).begin({.stop = stop}));
   WITHIN(kShort, Directory::open(client, {.open_timeout = 1h}, stop));
+  WITHIN(kShort, all.lock.txn().then(Put{.key = "k"}).commit({.timeout = 1h, .stop = stop}));
 }
 
 enum class Fault : std::uint8_t { store_hangs, loop_is_blocked };
@@ -349,6 +353,60 @@ TEST_F(AbandonedWaitTest, ALockOrPermitGrantedDuringAThrowingCallbackIsReleased)
       .id = "gone", .durable = true, .on_wait = let_in_and_fail(all->permit)};
   EXPECT_THROW(std::ignore = semaphore.acquire(durable), std::runtime_error);
   EXPECT_TRUE(semaphore.acquire({.deadline = BootClock::now() + 20s}));
+}
+
+using LikeCalls = test::LibraryFixture;
+
+TEST_F(LikeCalls, EveryWaitTakesAStopTokenAndADeadlineOfSteadyClock) {
+  const auto all = handles("n");
+  Session& session = all->session;
+  std::stop_source source;
+  source.request_stop();
+  const std::stop_token stop = source.get_token();
+  const auto expect_forms = [&](auto recipe) {
+    EXPECT_EQ(recipe.acquire(stop).error().code, Errc::cancelled);
+    const auto past = std::chrono::steady_clock::now();
+    EXPECT_EQ(recipe.try_acquire_until(past).error().code, Errc::would_block);
+    EXPECT_EQ(recipe.try_acquire_for(0s).error().code, Errc::would_block);
+    EXPECT_EQ(recipe.acquire({.deadline = past}).error().code, Errc::timed_out);
+  };
+  expect_forms(Mutex(session, "n-lock"));
+  expect_forms(RecursiveMutex(session, "n-lock"));
+  expect_forms(SharedMutex(session, "n-lock"));
+  expect_forms(MultiMutex(session, {"n-lock"}));
+  expect_forms(Semaphore(session, "n"));
+  SharedMutex shared(session, "n-lock");
+  EXPECT_EQ(shared.try_acquire_shared_until(std::chrono::steady_clock::now()).error().code,
+            Errc::would_block);
+  EXPECT_EQ(DetachedLock::acquire(session, "d", {.ttl = 1h}, stop).error().code, Errc::cancelled);
+  EXPECT_EQ(Election(session, "e").stand("me", stop).error().code, Errc::cancelled);
+  EXPECT_EQ(Once(session, "j", {.every = 1h}).begin(stop).error().code, Errc::cancelled);
+}
+
+TEST_F(LikeCalls, CommitsKeysAndLimitsTakeEachForm) {
+  Session session = Session::open(*client_).value();
+  Lock lock = Mutex(session, "n").acquire({}).value();
+  const auto expect_forms = [](auto& source) {
+    EXPECT_TRUE(source.txn().then(Put{.key = "k"}).commit(1min));
+    EXPECT_TRUE(source.txn().then(Put{.key = "k"}).commit({.timeout = 1min}));
+    EXPECT_TRUE(source.txn().then(Put{.key = "k"}).commit({}));
+    const std::vector<Compare> both{exists("k"), absent("other")};
+    EXPECT_TRUE(source.txn().when(both).when({.key = "other"}).commit().value().succeeded);
+  };
+  expect_forms(*client_);
+  expect_forms(lock);
+  EXPECT_TRUE(lock.txn().commit_and_release({.timeout = 1min}));
+  EXPECT_EQ(std::format("{} {}", Fence{7}, SessionState::safe), "7 safe");
+
+  const std::string_view text = std::string_view("key and more").substr(0, 3);
+  ASSERT_TRUE(client_->put(text, text));
+  EXPECT_EQ(client_->get(text).value().kvs.at(0).value, "key");
+  EXPECT_EQ(client_->erase(text).value().deleted, 1);
+
+  EXPECT_TRUE(Semaphore(session, "s", {.initial_limit = 3}).try_acquire({.weight = 3}));
+  EXPECT_TRUE(Semaphore(session, "s", {.limit = {{3}}}).acquire({}));
+  ASSERT_TRUE(Semaphore::set_limit(*client_, "s", 4));
+  EXPECT_TRUE(Semaphore(session, "s", {.limit = 4}).try_acquire({.weight = 4}));
 }
 
 }  // namespace
