@@ -192,7 +192,9 @@ void CandidateMachine::update_from_snapshot(Moment moment) {
   if (const Snapshot* snapshot = context_.reader.snapshot()) {
     if (context_.config.heir && !context_.ending) inherit_limits(*snapshot, *context_.config.heir);
     is_vacant_ = snapshot->acting_leader() == nullptr;
-    is_drained_ = role_.entry().is_drained;
+    const Drain* drain = snapshot->drain_of(role_.entry());
+    is_drained_ = drain != nullptr;
+    if (is_drained_) role_.note_drain(*drain);
     vacant_since_ = is_vacant_ ? std::optional(vacant_since_.value_or(moment.now)) : std::nullopt;
   }
   position_.advance(moment.now, {.queue_key = place_.key_in_queue(),

@@ -71,6 +71,7 @@ Entry CandidateRole::entry(Entry entry) const {
   entry.settings.preempts = context_.config.preempts;
   entry.settings.has_no_service = context_.config.has_no_service;
   entry.notes = notes_;
+  entry.last_drain = last_drain_;
   entry.settings.yields_to_drain = context_.config.stays();
   const Snapshot* snapshot = context_.reader.snapshot();
   entry.is_drained = snapshot != nullptr && snapshot->drain_of(entry) != nullptr;

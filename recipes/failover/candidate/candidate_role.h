@@ -65,6 +65,7 @@ class CandidateRole {
   void set_healthy(bool healthy);
   void set_rank(Rank rank);
   void set_notes(ServiceNotes notes) { notes_ = std::move(notes); }
+  void note_drain(const Drain& drain) { last_drain_ = drain.revision; }
   void on_report(Instant now, Report report);
   void advance(Instant now);
 
@@ -163,6 +164,7 @@ class CandidateRole {
   Following following_;
   Preparation preparation_;
   ServiceNotes notes_;
+  std::int64_t last_drain_ = 0;
   Guard guard_ = Guard::none;
   Instant guarded_until_{};
 };

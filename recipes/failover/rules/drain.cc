@@ -1,5 +1,7 @@
 #include "conclave/failover/rules/drain.h"
 
+#include <tuple>
+
 #include "conclave/failover/rules/alone.h"
 #include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/followers.h"
@@ -17,10 +19,15 @@ bool can_take_over(const Memory& memory, const Entry& leader, const Entry& entry
          !entry.follow_runs() && (!leader.max_lag || entry.settings.rank_changes);
 }
 
+// The candidate that a rollout has drained last is done, so it need not hand over again. That counts
+// for more than the position of a replica that has caught up, but not for more than a priority.
 const Place* successor_for_drain(const Snapshot& snapshot, const Memory& memory,
                                  const Entry& leader) {
   const auto merit = [&](const Entry& entry) {
-    return std::pair(!entry.notes.is_last_resort, Ranking::of(memory, ranked_by_replay(entry)));
+    const bool has_caught_up = entry.settings.rank_changes && entry.provenance.replay_lag == 0 &&
+                               likely_position(memory, entry) >= memory.leader_position();
+    return std::tuple(!entry.notes.is_last_resort, has_caught_up ? entry.last_drain : 0,
+                      Ranking::of(memory, ranked_by_replay(entry)), entry.last_drain);
   };
   const Place* best = nullptr;
   for (std::size_t i = 1; i < snapshot.queue.size() && snapshot.queue[i].entry; ++i) {

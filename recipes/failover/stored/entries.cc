@@ -191,6 +191,7 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set("awaits_successor", awaits_successor);
   codec.if_set("runs_on", runs_on);
   codec.if_set("fingerprint", fingerprint);
+  codec.if_set_unbounded("last_drain", last_drain);
   codec.if_set("waits", wait_text);
   codec.if_set("copies", copies);
   codec.if_set("asynchronous", settings.is_asynchronous);

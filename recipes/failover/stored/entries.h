@@ -192,7 +192,8 @@ struct Entry {
   std::vector<std::string> upstreams{};
   Alone alone{};
   bool is_stand_in = false;
-  std::string fingerprint{};  // see own_fingerprint(); unlike `runs_on`, every candidate has it
+  std::string fingerprint{};    // see own_fingerprint(); unlike `runs_on`, every candidate has it
+  std::int64_t last_drain = 0;  // the revision at which a rollout last drained this process
 
   // Snapshot::of() sets these four fields. They are not part of the stored value.
   std::string key{};
