@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 #include <unordered_map>
+#include <unordered_set>
 #include <utility>
 
 #include "conclave/base/os/host_identity.h"
@@ -52,19 +53,25 @@ std::vector<HostRecord> merged_records(std::vector<HostRecord> records) {
   return merged;
 }
 
-// A machine that has several ids in one rollout acts for other hosts, so the ids are their names.
-void name_hosts_of_proxies(std::vector<HostRecord>& records) {
+// Finds the records that were written for another host than their writer. That is so if a machine
+// has several ids in one rollout, or if another machine has an instance's address, as a container's
+// does. Behind NAT, no machine has that address.
+void disown_proxies(std::vector<HostRecord>& records) {
   std::unordered_map<std::string, int> ids;
+  std::unordered_set<std::string_view> claimed;
   for (const HostRecord& one : records) {
-    if (one.kind != HostRecord::Kind::rollout) continue;
+    if (!one.has_foreign_address && !one.fingerprint.empty()) claimed.insert_range(one.aliases);
     for (const std::string& writer : {one.name, one.fingerprint})
-      ids[one.item + '\n' + writer] += writer.empty() ? 0 : 1;
+      if (one.kind == HostRecord::Kind::rollout && !writer.empty()) ++ids[one.item + '\n' + writer];
   }
   for (HostRecord& one : records) {
-    if (one.kind != HostRecord::Kind::rollout) continue;
-    if (ids[one.item + '\n' + one.name] < 2 && ids[one.item + '\n' + one.fingerprint] < 2) continue;
-    one.name = one.id;
-    one.fingerprint.clear();
+    const bool is_one_of_several =
+        one.kind == HostRecord::Kind::rollout &&
+        (ids[one.item + '\n' + one.name] > 1 || ids[one.item + '\n' + one.fingerprint] > 1);
+    if (is_one_of_several || (one.has_foreign_address && claimed.contains(one.aliases.front()))) {
+      one.name = is_one_of_several ? one.id : "";
+      one.fingerprint.clear();
+    }
   }
 }
 
@@ -74,11 +81,18 @@ class HostGrouping {
  public:
   void add(HostRecord record) {
     const std::string name = canonical_host(record.name);
+    std::erase(record.aliases, "");
+    if (name.empty() && record.aliases.empty()) return;
     const std::string network = rollout::network_in(record.fingerprint);
     const std::string running_on = record.is_live ? network : "";
-    std::vector<std::string> clues{name + '\n' + network, record.fingerprint, name, network,
-                                   rollout::installation_in(record.fingerprint)};
-    if (clues[0].size() == 1 && !record.aliases.empty()) clues[0] += record.aliases.front();
+    // The first clue gathers the records that say the same, even if all other clues are shared.
+    const bool is_anonymous = name.empty() && network.empty();
+    std::vector<std::string> clues{(is_anonymous ? record.aliases.front() : name) + '\n' + network,
+                                   record.fingerprint,
+                                   name.empty() ? "" : name + '\n',
+                                   network,
+                                   rollout::installation_in(record.fingerprint),
+                                   name};
     clues.append_range(record.aliases);
     std::erase(clues, "");
     const auto agree = [](const std::string& one, const std::string& other) {
@@ -113,13 +127,6 @@ class HostGrouping {
   std::vector<std::string> networks_;  // for each host, the /NETWORK of its running system
 };
 
-Error ambiguous_host(const std::string& text, std::vector<std::string> meanings) {
-  const std::size_t count = meanings.size();
-  if (count > 3) meanings = {meanings[0], meanings[1], formatted("{} more", count - 2)};
-  return {Errc::invalid_argument,
-          printable(formatted("{} is ambiguous; it fits {}", text, joined(meanings, " and ")))};
-}
-
 }  // namespace
 
 std::string host_in_address(const std::string& address) {
@@ -129,7 +136,8 @@ std::string host_in_address(const std::string& address) {
 
 void add_host_records(const KeyValue& kv, std::vector<HostRecord>& records) {
   std::string_view path = kv.key;
-  const std::string_view root = path.substr(0, take_until(path, '/').size() + 1);
+  const std::string_view root = path.substr(0, path.find('/') + 1);
+  path.remove_prefix(root.size());
   HostRecord record{.item = session::decode_part(take_until(path, '/')), .is_live = kv.lease != 0};
   if (root == roots::kRollouts && path.starts_with("s/h/")) path.remove_prefix(2);
   const std::string_view folder = take_until(path, '/');
@@ -141,15 +149,13 @@ void add_host_records(const KeyValue& kv, std::vector<HostRecord>& records) {
   if (root == roots::kServices && path == "instance") {
     record.id = session::decode_part(folder);
     add_host_alias(record.aliases, host_in_address(fields.text("address")));
-    if (record.aliases.empty()) return;
-    if (fields.has("own_address")) {
+    record.has_foreign_address = !fields.has("own_address");
+    const bool runs_here = fields.has("runs_here") || fields.text("metadata.external") == "false";
+    if (runs_here || !record.has_foreign_address)
       record.name = fields.text("host");
-    } else {
-      // The address leads elsewhere, or to the writer through NAT or a container's published port.
+    else
       record.fingerprint.clear();
-      if (fields.has("runs_here") || fields.text("metadata.external") == "false")
-        add_host_alias(record.aliases, fields.text("host"));
-    }
+    if (record.aliases.empty()) return;
   } else if (is_in(roots::kElections, "cm") && fields.has("host") && !fields.has("stand_in")) {
     record.kind = HostRecord::Kind::candidate;
     record.id = fields.text("label");
@@ -158,9 +164,8 @@ void add_host_records(const KeyValue& kv, std::vector<HostRecord>& records) {
     add_host_alias(record.aliases, host_in_address(record.id));
   } else if (is_in(roots::kRollouts, "y")) {
     for (const RolloutPlan::Host& host : rollout::listed_hosts(kv.value))
-      records.push_back(
-          {HostRecord::Kind::rollout, record.item, host.id, {}, {}, {canonical_host(host.id)}});
-    return;
+      add_host_records({.key = rollout::Keys::of(rollout::Keys(record.item).notes, host.id)},
+                       records);
   } else if (is_in(roots::kRollouts, "ghlmnpqrvxz") && !fields.has("retired")) {
     record.kind = HostRecord::Kind::rollout;
     record.id = is_in(root, "gz") ? fields.text("id") : session::decode_part(path);
@@ -170,12 +175,12 @@ void add_host_records(const KeyValue& kv, std::vector<HostRecord>& records) {
     for (const std::string& one : fields.lines("drain_aliases"))
       add_host_alias(record.aliases, one);
   }
-  if (!record.name.empty() || !record.aliases.empty()) records.push_back(std::move(record));
+  if (!record.id.empty()) records.push_back(std::move(record));
 }
 
 std::vector<KnownHost> group_hosts(std::vector<HostRecord> records) {
   records = merged_records(std::move(records));
-  name_hosts_of_proxies(records);
+  disown_proxies(records);
   // The records that say most come first, so that the others find their hosts.
   std::ranges::stable_sort(records, {}, [](const HostRecord& one) {
     return std::tuple(one.name.empty(), one.fingerprint.empty(), !one.is_live);
@@ -214,38 +219,35 @@ Result<std::vector<KnownHost>> read_hosts(Store& store, const std::string& own_p
 
 Result<const KnownHost*> find_host(const std::vector<KnownHost>& hosts, const std::string& text) {
   const std::string wanted = registry::checked_host(text).value_or(canonical_host(text));
-  const auto is_with_domain = [start = wanted + '.'](const std::string& name) {
-    return name.starts_with(start) && !name.contains(':') && !is_bindable_host(name);
+  const auto fits = [&wanted, start = wanted + '.'](const std::string& name) {
+    return name == wanted ||
+           (name.starts_with(start) && !name.contains(':') && !is_bindable_host(name));
   };
-  std::vector<const KnownHost*> by_name, by_alias, by_short_name;
+  std::vector<const KnownHost*> by_name, by_alias;
   for (const KnownHost& host : hosts) {
     // A host that has only an address for a name has no better claim to it than others.
-    if (host.name == wanted) (is_bindable_host(wanted) ? by_alias : by_name).push_back(&host);
-    if (is_with_domain(host.name) || std::ranges::any_of(host.aliases, is_with_domain))
-      by_short_name.push_back(&host);
-    else if (std::ranges::contains(host.aliases, wanted))
-      by_alias.push_back(&host);
+    if (host.name == wanted && !is_bindable_host(wanted)) by_name.push_back(&host);
+    if (fits(host.name) || std::ranges::any_of(host.aliases, fits)) by_alias.push_back(&host);
   }
-  by_alias.append_range(by_short_name);
   const auto& found = by_name.empty() ? by_alias : by_name;
   if (found.size() == 1) return found.front();
   if (found.empty()) return Error{Errc::not_found, "no host is known as " + printable(text)};
   std::vector<std::string> meanings;
   for (const KnownHost* host : found)
     meanings.push_back(host->name + (host->aliases.empty() ? "" : " (" + host->aliases[0] + ")"));
-  return ambiguous_host(text, std::move(meanings));
+  if (found.size() > 3)
+    meanings = {meanings[0], meanings[1], formatted("{} more", found.size() - 2)};
+  return Error{Errc::invalid_argument, printable(formatted("{} is ambiguous; it fits {}", text,
+                                                           joined(meanings, " and ")))};
 }
 
 Result<std::string> find_host_id(const std::vector<KnownHost>& hosts, const std::string& text,
                                  HostRecord::Kind kind, std::string_view item) {
-  const auto is_in_item = [&](const HostRecord& one) {
-    return one.kind == kind && one.item == item;
-  };
   // Hosts that take no part in the item cannot be meant, so they make no name ambiguous.
   std::vector<KnownHost> in_item;
   for (const KnownHost& host : hosts) {
     for (const HostRecord& one : host.records) {
-      if (!is_in_item(one)) continue;
+      if (one.kind != kind || one.item != item) continue;
       if (one.id == text) return text;
       in_item.push_back({host.name, host.aliases, {one}});
       in_item.back().aliases.insert(in_item.back().aliases.begin(), one.id);

@@ -24,6 +24,7 @@ struct HostRecord {
   std::string fingerprint{};
   std::vector<std::string> aliases{};  // addresses and further names, in canonical form
   bool is_live = false;                // the writer is running
+  bool has_foreign_address = false;    // an instance whose address is on no interface of its writer
   std::string state{};  // such as "leader" or "done"; only console::hosts_of() sets the last two
   std::string version{};
 };

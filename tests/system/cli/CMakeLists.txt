@@ -75,6 +75,8 @@ conclave_python_test(cli_tasks_etcd long tasks_test.OnEtcd tasks_batch_test.OnEt
 conclave_python_test(cli_tasks_faults long tasks_faults_test.OnConclaved tasks_faults_test.OnEtcd)
 conclave_python_test(cli_limits processes limits_test)
 conclave_python_test(cli_resources processes resources_test)
+conclave_python_test(cli_hosts processes hosts_test.OnConclaved)
+conclave_python_test(cli_hosts_etcd long hosts_test.OnEtcd)
 conclave_python_test(cli_age processes age_test)
 conclave_python_test(cli_identity processes identity_test.OnConclaved identity_test.SecondCluster)
 conclave_python_test(cli_identity_etcd long identity_test.OnEtcd)

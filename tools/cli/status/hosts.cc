@@ -6,6 +6,7 @@
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
+#include "conclave/cli/status/silence_text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/console/reading/status.h"
 
@@ -29,13 +30,10 @@ Json host_json(const KnownHost& host, const HostProblems& problems) {
     Json out = Json::object().add("kind", kind_of(one)).add("name", one.item).add("id", one.id);
     return std::move(out).add("state", one.state).add("version", one.version);
   };
-  const auto problem_json = [](const console::Finding* one) {
-    Json out = Json::object().add("section", name_of(one->section)).add("name", one->name);
-    return std::move(out).add("kind", one->kind).add("text", one->text);
-  };
-  Json out = Json::object().add("name", host.name).add("addresses", Json::array(host.aliases));
+  Json out = Json::object().add("name", host.name).add("aliases", Json::array(host.aliases));
   out.add("runs", Json::array(host.records, record_json));
-  return std::move(out).add("problems", Json::array(problems, problem_json));
+  return std::move(out).add("problems",
+                            Json::array(problems, [](auto* one) { return finding_json(*one); }));
 }
 
 std::vector<std::string> host_row(const KnownHost& host, const HostProblems& problems) {
@@ -59,7 +57,7 @@ std::string host_text(const KnownHost& host, const HostProblems& problems) {
   const std::string also = host.aliases.empty() ? "" : ", also " + joined(host.aliases, ", ");
   std::string text = printable(host.name + also) + "\n" + aligned(rows, "  ");
   for (const console::Finding* one : problems)
-    text += formatted("! {}: {}\n", item_of(one->name), printable(one->text));
+    text += printable(formatted("! {} {}", subject_of(*one), one->text)) + "\n";
   return text;
 }
 

@@ -23,4 +23,20 @@ Json with_silence(Json out, const console::Silence& silence) {
   return out.add("until_ms", silence.until_ms);
 }
 
+std::string subject_of(const console::Finding& finding) {
+  std::string plural(name_of(finding.section));
+  if (finding.name.empty()) return plural;
+  const bool is_member = finding.section == console::Section::cluster;
+  return (is_member ? "member" : plural.substr(0, plural.size() - 1)) + " " + finding.name;
+}
+
+Json finding_json(const console::Finding& finding) {
+  Json out = Json::object().add("problem", finding.is_problem);
+  out.add("section", name_of(finding.section)).add("name", finding.name).add("kind", finding.kind);
+  out.add("text", finding.text).add("since_ms", finding.since_ms);
+  if (finding.silence) out.add("silence", with_silence(Json::object(), *finding.silence));
+  if (!finding.not_silenced.empty()) out.add("not_silenced", finding.not_silenced);
+  return out;
+}
+
 }  // namespace conclave::cli

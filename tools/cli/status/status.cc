@@ -157,16 +157,11 @@ StatusPart attention_part(const Model& model, std::int64_t now_ms) {
   part.problem_rows = static_cast<std::size_t>(problems);
   part.rows.reserve(findings.size());
   for (const Finding& finding : findings) {
-    std::string name(name_of(finding.section));
-    if (!finding.name.empty()) {
-      name = finding.section == Section::cluster ? "member" : name.substr(0, name.size() - 1);
-      name.append(" ").append(finding.name);
-    }
     std::string detail = for_how_long(finding.since_ms, now_ms);
     if (finding.silence) detail += " (" + silence_text(*finding.silence) + ")";
     if (!finding.not_silenced.empty())
       detail += " (its silence does not cover " + finding.not_silenced + ")";
-    part.rows.emplace_back((finding.is_problem ? "! " : "  ") + name,
+    part.rows.emplace_back((finding.is_problem ? "! " : "  ") + subject_of(finding),
                            with_detail(finding.text, detail));
   }
   return part;
@@ -297,15 +292,6 @@ Json status_of_member(const console::MemberState& member) {
   return std::move(out).add("quota_bytes", member.quota_bytes);
 }
 
-Json status_of_finding(const console::Finding& finding) {
-  Json out = Json::object().add("problem", finding.is_problem);
-  out.add("section", name_of(finding.section)).add("name", finding.name).add("kind", finding.kind);
-  out.add("text", finding.text).add("since_ms", finding.since_ms);
-  if (finding.silence) out.add("silence", with_silence(Json::object(), *finding.silence));
-  if (!finding.not_silenced.empty()) out.add("not_silenced", finding.not_silenced);
-  return out;
-}
-
 Json with_fields(Json out, const std::vector<summary::Field>& fields) {
   const Overloaded to_json{[](std::monostate) { return Json(); },
                            [](const summary::Field::Objects& objects) {
@@ -331,7 +317,7 @@ std::string status_json(const StatusFlags& flags, const console::Model& model) {
   if (now.error) out.add("error", now.error->message);
   out.add("problems", model.cache.problems());
   out.add("members", Json::array(now.cluster.members, status_of_member));
-  out.add("attention", Json::array(model.cache.findings(), status_of_finding));
+  out.add("attention", Json::array(model.cache.findings(), finding_json));
   if (!model.is_loaded) return out.line();
   out.add("sees_all_keys", model.rights.reads_everything());
   Json unknown = Json::object();

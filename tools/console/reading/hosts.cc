@@ -55,16 +55,15 @@ std::vector<KnownHost> hosts_of(const Model& model) {
     }
   }
   for (const MemberState& one : state.cluster.members) {
-    records.push_back({member,
-                       "",
-                       one.name,
-                       one.host_name,
-                       one.fingerprint,
-                       {host_in_address(one.address), registry::canonical_host(one.name)},
-                       /*is_live=*/true,
-                       std::string(name_of(one.role)),
-                       one.version});
-    std::erase(records.back().aliases, "");
+    records.push_back(
+        {.kind = member,
+         .id = one.name,
+         .name = one.host_name,
+         .fingerprint = one.fingerprint,
+         .aliases = {host_in_address(one.address), registry::canonical_host(one.name)},
+         .is_live = true,
+         .state = std::string(name_of(one.role)),
+         .version = one.version});
   }
   return group_hosts(std::move(records));
 }

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
-#include "conclave/registry/host_match.h"
+#include "conclave/rollout/location/known_hosts.h"
 #include "conclave/rollout/rules/groups.h"
 
 namespace conclave::console {
@@ -20,8 +20,7 @@ bool is_permit_of(const rollout::Holder& permit, const std::string& election,
                   const std::string& name, const std::string& url) {
   const std::string line = rollout::Group{.election = election}.line_of({.name = printable(name)});
   if (!permit.groups.empty()) return std::ranges::count(permit.groups, line) > 0;
-  const Result<HostPort> address = parse_host_port(url.substr(url.rfind('/') + 1));
-  return is_permit_at(permit, {registry::canonical_host(address ? address->host : url)});
+  return is_permit_at(permit, {host_in_address(url)});
 }
 
 // Returns "the rollout NAME upgrades HOST" and that host, for a candidate or, without `election`, a

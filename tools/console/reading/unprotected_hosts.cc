@@ -4,15 +4,11 @@
 #include <string>
 
 #include "conclave/registry/host_match.h"
+#include "conclave/rollout/location/known_hosts.h"
 #include "conclave/rollout/rules/groups.h"
 
 namespace conclave::console {
 namespace {
-
-std::string host_in_address(const std::string& text) {
-  const Result<HostPort> address = parse_host_port(text.substr(text.rfind('/') + 1));
-  return registry::canonical_host(address ? address->host : text);
-}
 
 // Empty: the permit names all groups of its machine.
 std::string unnamed_group(const KeyCache& keys, const StoreState& state,
