@@ -67,6 +67,19 @@ auto find_entry(SomeSnapshot& snapshot, Wanted is_wanted) -> decltype(snapshot.i
   return found == snapshot.ineligible.end() ? nullptr : &*found;
 }
 
+void describe_notes(session::FieldCodec& codec, ServiceNotes& notes) {
+  codec.if_set("warnings", notes.warnings);
+  codec.if_set("check_error", notes.check_error);
+  codec.if_set("hook_error", notes.hook_error);
+  codec.if_set("leader_unreachable", notes.cannot_reach_leader);
+  codec.if_set("loading", notes.is_loading);
+  codec.if_set("last_resort", notes.is_last_resort);
+  codec.if_set("acknowledgers", notes.acknowledgers);
+  codec.if_set("counts_acknowledgers", notes.counts_acknowledgers);
+  codec.if_set("service_copies", notes.copies);
+  codec.if_set("can_set_copies", notes.can_set_copies);
+}
+
 void describe_alone(session::FieldCodec& codec, Entry::Alone& alone) {
   codec.if_set("unreplicated", alone.has_unreplicated_writes);
   codec.if_set("lowered", alone.may_be_lowered);
@@ -137,16 +150,7 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set("reason", code);
   codec.if_set("hindrance", reason_text);
   reason = stored_reason(code, reason_text);
-  codec.if_set("warnings", notes.warnings);
-  codec.if_set("check_error", notes.check_error);
-  codec.if_set("hook_error", notes.hook_error);
-  codec.if_set("leader_unreachable", notes.cannot_reach_leader);
-  codec.if_set("loading", notes.is_loading);
-  codec.if_set("last_resort", notes.is_last_resort);
-  codec.if_set("acknowledgers", notes.acknowledgers);
-  codec.if_set("counts_acknowledgers", notes.counts_acknowledgers);
-  codec.if_set("service_copies", notes.copies);
-  codec.if_set("can_set_copies", notes.can_set_copies);
+  describe_notes(codec, notes);
   codec.if_set("candidate", candidate);
   codec.if_set_unbounded("max_lag", max_lag);
   codec.if_set_unbounded("position", position);
