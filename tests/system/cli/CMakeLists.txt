@@ -41,7 +41,8 @@ conclave_python_test(elect_failover_slow long elect_failover_test.OnEtcd elect_f
   elect_failover_test.SlowOnEtcd)
 conclave_python_test(rollout_command processes rollout_test.OnConclaved)
 conclave_python_test(rollout_units processes rollout_test.Units)
-conclave_python_test(rollout_host processes rollout_host_test.OnConclaved)
+conclave_python_test(rollout_host processes rollout_host_test.OnConclaved rollout_host_test.Output
+  rollout_host_test.Surroundings)
 conclave_python_test(rollout_host_etcd long rollout_host_test.OnEtcd)
 conclave_python_test(rollout_drains processes rollout_drains_test.Drains rollout_drains_test.RebootTimer)
 conclave_python_test(rollout_defaults processes rollout_drains_test.Defaults)
