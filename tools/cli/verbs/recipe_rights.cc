@@ -9,6 +9,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/split.h"
 #include "conclave/cli/args/requests.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/failover/stored/entries.h"
@@ -17,6 +18,7 @@
 #include "conclave/rollout/stored/entries.h"
 #include "conclave/session/key_roots.h"
 #include "conclave/session/summary.h"
+#include "conclave/setup/authority.h"
 
 namespace conclave::cli {
 namespace {
@@ -245,6 +247,31 @@ Error with_grants(Error error, const char* who, const std::vector<Right>& rights
   return {error.code, error.message};
 }
 
+// Returns the command that gives a machine from `conclave setup` the rights for `command`, or "".
+std::string setup_line_for(const Arguments& command) {
+  const std::string name =
+      setup::installed_client(command.get(kCacertFlag), command.get(kCertFlag));
+  if (name.empty() || command.has(kUserFlag)) return "";
+  const std::string_view argv(command.command_line.data(), command.command_line.size());
+  std::vector<std::string> words;
+  for (const std::string_view word : split_at(argv.substr(argv.find('\0') + 1), '\0')) {
+    if (word == "--") break;
+    if (!word.empty()) words.push_back(shell_word(word));
+  }
+  const auto wanted = rights_of_line(joined(words, " "), "");
+  if (!wanted) return "";
+  // Leaves out each word, or flag with its value, that makes no difference to the rights.
+  for (auto at = std::ssize(words) - 1; at > 0; --at) {
+    for (const int count : {2, 1}) {
+      std::vector<std::string> fewer = words;
+      fewer.erase(fewer.begin() + at, fewer.begin() + std::min(at + count, std::ssize(words)));
+      const auto rights = rights_of_line(joined(fewer, " "), "");
+      if (rights && *rights == *wanted) words = fewer;
+    }
+  }
+  return "conclave setup client " + name + " --for " + shell_word(joined(words, " "));
+}
+
 }  // namespace
 
 Result<std::vector<Right>> rights_for(const std::vector<std::string>& lines,
@@ -270,6 +297,9 @@ Error with_needed_rights(const Arguments& arguments, Error error) {
   Needs needs{arguments};
   row->collect(needs);
   const std::string key_namespace = arguments.get(kNamespaceFlag);
+  if (const std::string line = needs.lacks_name ? "" : setup_line_for(arguments); !line.empty())
+    return {error.code,
+            error.message + "; run on your workstation what this machine needs: " + line};
   if (!needs.lacks_name)
     return with_grants(std::move(error), row->who, needs.rights, key_namespace);
   if (!needs.only_looks()) return error;
