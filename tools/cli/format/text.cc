@@ -4,9 +4,11 @@
 #include <array>
 #include <cmath>
 #include <cstdio>
+#include <utility>
 
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
+#include "conclave/base/text/terminal_text.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/session/key_part.h"
 
@@ -65,6 +67,20 @@ std::string with_detail(std::string line, const std::string& detail) {
   const std::size_t command = line.find(" conclave ", line.find("; "));
   line.insert(command == line.npos ? line.size() : line.rfind("; ", command), detail);
   return line;
+}
+
+std::string detail_field(std::string label, std::string_view value) {
+  constexpr std::size_t kColumn = 12;
+  std::string text;
+  while (!value.empty()) {
+    // A progress display ends its lines with CR alone.
+    const std::string_view line = value.substr(0, value.find_first_of("\r\n"));
+    value.remove_prefix(line.size());
+    value.remove_prefix(value.starts_with("\r\n") ? 2 : std::min<std::size_t>(value.size(), 1));
+    label.resize(line.empty() ? label.size() : kColumn, ' ');
+    text += std::exchange(label, {}) + without_steering(as_utf8(line), "\t") + "\n";
+  }
+  return text;
 }
 
 }  // namespace conclave::cli

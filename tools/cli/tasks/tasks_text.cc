@@ -179,20 +179,6 @@ Json task_json(const TaskInfo& task) {
   return std::move(out).add("abandoned", task.is_abandoned).add("due_ms", task.due_ms);
 }
 
-std::string detail_field(std::string label, std::string_view value) {
-  constexpr std::size_t kColumn = 12;
-  std::string text;
-  while (!value.empty()) {
-    // A progress display ends its lines with CR alone.
-    const std::string_view line = value.substr(0, value.find_first_of("\r\n"));
-    value.remove_prefix(line.size());
-    value.remove_prefix(value.starts_with("\r\n") ? 2 : std::min<std::size_t>(value.size(), 1));
-    label.resize(line.empty() ? label.size() : kColumn, ' ');
-    text += std::exchange(label, {}) + without_steering(as_utf8(line), "\t") + "\n";
-  }
-  return text;
-}
-
 std::string details_text(const TaskDetails& task, std::int64_t now_ms) {
   using std::chrono::milliseconds;
   const TaskInfo& info = task.info;

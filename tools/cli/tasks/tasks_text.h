@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "conclave/cli/format/json_value.h"
+#include "conclave/cli/format/text.h"
 #include "conclave/tasks/task_queue.h"
 
 namespace conclave::cli {
@@ -31,9 +32,6 @@ Json added_json(const AddReport& report);
 
 std::string task_table(const std::vector<TaskInfo>& tasks, std::int64_t now_ms);
 Json task_json(const TaskInfo& task);
-// Formats one field of `tasks show`, or returns "" if `value` is empty. Continuation lines are
-// indented, so that they cannot be mistaken for other fields.
-std::string detail_field(std::string label, std::string_view value);
 std::string details_text(const TaskDetails& task, std::int64_t now_ms);
 Json details_json(const TaskDetails& task);
 // Returns a line such as "videos: 3 waiting, 1 running, 0 failed; 2 workers".
