@@ -11,6 +11,8 @@
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/supervisor/outer_holds.h"
 #include "conclave/runner/supervisor/queue_text.h"
+#include "conclave/session/store_calls.h"
+#include "conclave/session/turn/turn.h"
 
 namespace conclave::runner {
 namespace {
@@ -49,6 +51,18 @@ auto wait_for_lock(const std::string& name, const WaitOptions& waiting, Acquire 
     return "the lock " + name_text(status.name.empty() ? name : status.name);
   };
   return wait_unless_nested(waiting.queue_options(name), describe, acquire);
+}
+
+// A key has the time at which its owner asked, which after a wait is not the start of the hold. The
+// time is only for display, so a failure is ignored.
+void record_start(Store& store, const LockRequest& request, const MultiLock& lock) {
+  const auto value = session::lock_config(request.names, request.label, request.shared).value;
+  Txn txn;
+  for (const Guard& guard : lock.guards()) {
+    txn.compares.push_back(modified_at(guard.key(), guard.fence().revision));
+    txn.success.emplace_back(Put{.key = guard.key(), .value = value, .ignore_lease = true});
+  }
+  static_cast<void>(session::commit(store, std::move(txn), std::chrono::seconds(1)));
 }
 
 // Holds the lock while COMMAND runs or, without COMMAND, until a signal comes, and releases it.
@@ -99,10 +113,12 @@ Result<Outcome> hold_lock(const SupervisorOptions& options, const LockRequest& r
     const auto acquire = [&](Session& session, const WaitOptions& waiting) -> Result<HeldTurn> {
       MultiMutex mutex(session, request.names, {.label = request.label, .shared = request.shared});
       const auto wait = [&](const AcquireOptions& queued) { return mutex.acquire(queued); };
+      const Instant prompt_until = BootClock::now() + std::chrono::seconds(1);
       Result<MultiLock> acquired =
           waiting.only_if_free ? mutex.try_acquire() : wait_for_lock(name, waiting, wait);
       if (!acquired) return acquired.error();
       const MultiLock& own = lock.emplace(*std::move(acquired));
+      if (BootClock::now() > prompt_until) record_start(supervisor.client(), request, own);
       Variables variables = fence_variables(own.key(), own.fence(), "CONCLAVE_LOCK_NAME", name);
       variables.emplace_back("CONCLAVE_LOCK_TOKEN", locks::token_of({own.key(), own.fence()}));
       pass_on_holds(options, {own.key()}, variables);
