@@ -50,6 +50,18 @@ Result<std::vector<InstanceName>> find_instances(Store& store, const KeyTest& is
   return found;
 }
 
+bool is_among(const std::vector<InstanceName>& also, const EntryName& name) {
+  return std::ranges::contains(also, InstanceName{name.service, name.id});
+}
+
+// Selects either the instances on a host that stand for an election's leader, or the others.
+KeyTest is_on_host(const std::vector<InstanceName>& also, bool leaders) {
+  return [&also, leaders](const EntryName& name, const KeyValue& kv, const std::string& at) {
+    return name.kind == EntryName::Kind::instance && is_election_entry(name, kv) == leaders &&
+           (is_instance_on(name, kv, at) || is_leader_on(name, kv, at) || is_among(also, name));
+  };
+}
+
 // Computes the new value of an override key from its current one. An empty result deletes the key.
 using OverrideEdit = std::function<std::string(const KeyValue&)>;
 Result<void> edit_override(Store& store, const std::string& key, const OverrideEdit& edit) {
@@ -141,27 +153,25 @@ Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& h
   const OverrideEdit decide = [&](const KeyValue& kv) {
     return registry::with_host_decision(kv, *wanted, decided);
   };
-  const auto is_meant = [&also](const EntryName& name, const KeyValue& kv, const std::string& at) {
-    if (name.kind != EntryName::Kind::instance || is_election_entry(name, kv)) return false;
-    return is_instance_on(name, kv, at) ||
-           std::ranges::count(also, InstanceName{name.service, name.id}) > 0;
-  };
-  auto names = edit_overrides(store, is_meant, *wanted, decide);
+  auto names = edit_overrides(store, is_on_host(also, /*leaders=*/false), *wanted, decide);
   if (!names) return names;
   if (auto done = edit_missing(store, *wanted, decide, *names); !done) return done.error();
   return names;
 }
 
-Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host) {
+Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host,
+                                                const std::vector<InstanceName>& also) {
   const Result<std::string> wanted = checked_host(host);
   if (!wanted) return wanted.error();
   // If an operator has drained the host, undo only that drain, and leave the drains of rollouts.
-  const auto is_by_operator = [](const EntryName&, const KeyValue& kv, const std::string& at) {
-    return registry::host_mark_of(kv).host == at && registry::host_mark_of(kv).owner.empty();
+  const auto is_own = [&](const EntryName& name, const KeyValue& kv, const std::string& at) {
+    const registry::HostMark mark = registry::host_mark_of(kv);
+    return name.kind == EntryName::Kind::override_ && !mark.host.empty() && mark.owner.empty() &&
+           (mark.host == at || is_among(also, name));
   };
-  auto own = edit_overrides(store, is_by_operator, *wanted, [&](const KeyValue& kv) {
-    return is_by_operator({}, kv, *wanted) ? registry::without_host_decision(kv, *wanted)
-                                           : kv.value;
+  auto own = edit_overrides(store, is_own, *wanted, [&](const KeyValue& kv) {
+    const registry::HostMark mark = registry::host_mark_of(kv);
+    return mark.host.empty() || !mark.owner.empty() ? kv.value : mark.before;
   });
   if (!own || !own->empty()) return own;
   // A rollout may have recorded its drain under another address of the same machine. So look at the
@@ -169,7 +179,8 @@ Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string&
   std::set<std::pair<std::string, std::string>> drains;  // host and owner
   std::string next_key;
   const auto note_drain = [&](const EntryName& name, const KeyValue& kv, const std::string& at) {
-    if (is_instance_on(name, kv, at)) next_key = registry::override_key(name.service, name.id);
+    if (is_instance_on(name, kv, at) || is_among(also, name))
+      next_key = registry::override_key(name.service, name.id);
     const registry::HostMark mark = registry::host_mark_of(kv);
     const bool is_at = kv.key == next_key || name.id.starts_with(at + ":") || mark.host == at;
     if (is_at && !mark.owner.empty()) drains.emplace(mark.host, mark.owner);
@@ -191,10 +202,11 @@ Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string&
   return names;
 }
 
-Result<std::vector<InstanceName>> leaders_at(Store& store, const std::string& host) {
+Result<std::vector<InstanceName>> leaders_at(Store& store, const std::string& host,
+                                             const std::vector<InstanceName>& also) {
   const Result<std::string> wanted = checked_host(host);
   if (!wanted) return wanted.error();
-  return find_instances(store, registry::is_leader_on, *wanted);
+  return find_instances(store, is_on_host(also, /*leaders=*/true), *wanted);
 }
 
 }  // namespace conclave

@@ -21,6 +21,8 @@ namespace conclave {
 //   auto drained = decide_host(client, "10.0.0.7", {.status = InstanceStatus::draining});
 //   reboot();
 //   auto back = undecide_host(client, "10.0.0.7");
+//
+// If the host has other addresses too, pass its instances at those addresses as `also`.
 
 struct InstanceName {
   std::string service{};
@@ -44,11 +46,13 @@ Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& h
 // If `host` has no override from decide_host(), this call undoes a rollout's drain instead. `host`
 // may be any address at which the drained machine has an instance. The result then also lists the
 // machine's drained election candidates, with "+elect/NAME" as their service.
-Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host);
+Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host,
+                                                const std::vector<InstanceName>& also = {});
 
 // `conclave elect --register` registers one instance that always points to the election's leader.
 // Returns the instances of that kind whose leader is on this host. decide_host() skips them,
 // because draining such an instance would also hide the next leader, which runs on another host.
-Result<std::vector<InstanceName>> leaders_at(Store& store, const std::string& host);
+Result<std::vector<InstanceName>> leaders_at(Store& store, const std::string& host,
+                                             const std::vector<InstanceName>& also = {});
 
 }  // namespace conclave
