@@ -100,9 +100,8 @@ inline std::optional<std::int64_t> count_earlier_failures(Store& store, const ta
   return read ? std::optional(std::ssize(read->kvs)) : std::nullopt;
 }
 
-inline Result<summary::Summary> read_task_queue_summary(Store& store, const std::string& name,
-                                                        const summary::Summary* /*earlier*/,
-                                                        std::int64_t /*now_ms*/) {
+inline Result<TaskQueueRecord> read_task_queue(Store& store, const std::string& name,
+                                               std::int64_t sample_size) {
   const TaskQueue queue(store, name);
   const Result<TaskQueueStatus> status = existing_queue_status(queue);
   if (!status) return status.error();
@@ -111,13 +110,13 @@ inline Result<summary::Summary> read_task_queue_summary(Store& store, const std:
        {std::tuple(TaskState::running, status->running + status->abandoned, &record.running),
         std::tuple(TaskState::retrying, status->retrying, &record.retrying)}) {
     if (count == 0) continue;
-    auto listed = queue.list(state, TaskQueueRecord::kSampleSize);
+    auto listed = queue.list(state, sample_size);
     if (!listed) return listed.error();
     *sample = *std::move(listed);
   }
   if (status->failed > 0) {
     Get sample = read_prefix(tasks::Keys(name).failed());
-    sample.limit = TaskQueueRecord::kSampleSize;
+    sample.limit = sample_size;
     if (status->failed > sample.limit && status->failed <= TaskQueueRecord::kSortedMax) {
       sample.sort_target = SortTarget::mod_revision;
       sample.sort_order = SortOrder::descending;
@@ -132,7 +131,15 @@ inline Result<summary::Summary> read_task_queue_summary(Store& store, const std:
                                 ? count_earlier_failures(store, tasks::Keys(name))
                                 : std::nullopt;
   }
-  return summarize(name, std::move(record));
+  return record;
+}
+
+inline Result<summary::Summary> read_task_queue_summary(Store& store, const std::string& name,
+                                                        const summary::Summary* /*earlier*/,
+                                                        std::int64_t /*now_ms*/) {
+  Result<TaskQueueRecord> queue = read_task_queue(store, name, TaskQueueRecord::kSampleSize);
+  if (!queue) return queue.error();
+  return summarize(name, *std::move(queue));
 }
 
 inline constexpr summary::Gauge kTaskQueueGauges[] = {

@@ -7,7 +7,7 @@ add_custom_command(OUTPUT ${embedded}
   COMMENT "embedding the console's page" VERBATIM)
 
 conclave_room(console
-  SOURCES acting/action.cc acting/carry_out.cc acting/silencing.cc
+  SOURCES acting/action.cc acting/carry_out.cc acting/overriding.cc acting/silencing.cc
           reading/silence.cc reading/silence_rules.cc reading/findings.cc reading/informer.cc
           reading/hosts.cc reading/key_cache.cc reading/left_drains.cc reading/rights.cc reading/state_cache.cc
           reading/planned_absences.cc reading/status.cc reading/store_reading.cc reading/unprotected_hosts.cc

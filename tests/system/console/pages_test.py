@@ -115,7 +115,10 @@ class Pages(Acting):
         for candidate in candidates:
             candidate.terminate()
         self.click("Overview", selector="aside nav a")
-        self.click("has no leader: there is no candidate")
+        self.sees("has no candidate any more")
+        self.sees("Nothing needs attention")
+        self.assertEqual(self.status()[0], 0)
+        self.click("has no candidate any more")
         self.sees("Terms that this console has seen")
 
     def test_an_elections_history_pause_and_failing_follower(self) -> None:
@@ -265,7 +268,11 @@ class Pages(Acting):
         self.sees("1 of 2 up")
         listed = json.loads(self.output("discover", MARKUP, "-w", "json"))["instances"]
         self.assertEqual([(one["status"], one["weight"]) for one in listed], [("up", 100), ("draining", 7)])
+        self.act("Restore", "other", ["override", MARKUP, "other", "--clear", "--weight", 7])
+        self.sees("2 of 2 up")
+        self.assertRegex(self.output("discover", MARKUP), "other .* up +7 ")
         self.act("Restore", "other", ["override", MARKUP, "other", "--clear"])
+        self.misses("overridden")
         self.click("10.0.0.1:80")
         self.begin("Drain all", "", ["override", "--host", "10.0.0.1"])
         self.sees("This takes the last instance of db out of service", "dialog")

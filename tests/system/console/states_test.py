@@ -1,10 +1,12 @@
 """The page says what an action does, and shows the states that are easy to overlook."""
+import json
 import signal
+import time
 from urllib.parse import quote
 
-from browser import ESCAPE
+from browser import ENTER, ESCAPE
 from console_rig import fields
-from pages_test import Acting
+from pages_test import MARKUP, Acting
 from rig import PEERS
 
 
@@ -167,6 +169,110 @@ class States(Acting):
             self.sees("Succeeded Paused")
             self.sees("Paused: sales week; the next version will wait too")
         self.assertEqual((self.status()[0], self.status()[1]["attention"][0]["kind"]), (0, "paused"))
+
+    def test_a_dialog_ignores_a_double_tap_and_closes_with_its_page(self) -> None:
+        self.do("semaphore", "backups", "--set-limit", 1)
+        self.browser.look(360, 700)
+        self.visit("overview")
+        self.visit("semaphores")
+        self.sees("Freeze")
+        # The dialog's first moment lasts until the test ends it, however slow this machine is.
+        is_hit = """const button = document.querySelector("dialog [type=submit]"), box = button.getBoundingClientRect();
+            return document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) === button"""
+        self.browser.run("""[...document.querySelectorAll("button")].find((one) => one.textContent === "Freeze").click();
+            for (const one of document.getAnimations()) one.pause(), one.currentTime = 300""")
+        self.assertFalse(self.browser.run(is_hit))
+        self.browser.press(ENTER)
+        self.sees("--freeze", "dialog[open] [aria-busy=false], dialog[open] code")
+        self.browser.run("for (const one of document.getAnimations()) one.finish()")
+        self.assertTrue(self.browser.run(is_hit))
+        self.browser.call("/back")
+        self.sees("", "main[data-view=overview]")
+        self.assertEqual(self.browser.text("dialog[open]"), "")
+        self.assertFalse(self.item("semaphores", "backups")["frozen"])
+
+    def test_a_hold_is_as_old_as_its_grant(self) -> None:
+        def contenders() -> list[dict[str, int]]:
+            return list(json.loads(self.output("lock", "job", "--list", "-w", "json"))["contenders"])
+        self.visit("locks")
+        first = self.hold("job", "first")
+        second = self.conclave("lock", "job", "--label", "second", "--", "sh", "-c", "touch runs; sleep 600")
+        self.until("a wait", lambda: len(queue := contenders()) == 2 and queue[1]["age_ms"] > 1500)
+        # This key stands for a program that has waited since 1970, and that does not record its grant.
+        self.store_call("lease/grant", {"TTL": 600, "ID": 7})
+        self.put_all({"job/7+lock-1": fields(host="old", pid=1, label="third", since_ms=1)}, lease=7)
+        ended = time.time()
+        first.terminate()
+        self.until("the command", (self.folder / "runs").exists)
+        self.assertLessEqual(contenders()[0]["age_ms"], 1000 * (time.time() - ended) + 1)
+        second.terminate()
+        self.sees("third", "tr:has(.good)")
+        self.assertRegex(self.browser.text("tr:has(.good) time"), r"^\d+ s$")
+
+    def test_keys_are_unknown_if_they_are_first_opened_in_an_outage(self) -> None:
+        self.visit("overview")
+        next(iter(self.members.values())).send_signal(signal.SIGKILL)
+        self.sees("The cluster does not answer")
+        self.visit("keys")
+        self.sees("The keys cannot be listed")
+        self.assertNotIn("0 keys", self.browser.text())
+
+    def test_every_failed_task_can_be_read_and_retried(self) -> None:
+        self.do("tasks", "add", "q", *(f"task-{number:02}" for number in range(70)))
+        self.conclave("tasks", "work", "q", "--retries", 0, "--until-empty", "--keep-errors", "--",
+                      "sh", "-c", 'echo "no $CONCLAVE_TASK_ID" >&2; exit 3').wait()
+        self.visit("queues")
+        for shown in [8, 50]:
+            self.sees(f"{shown} of 70")
+            self.click("Show more")
+        self.click("exit status 3", "task-00")
+        self.sees("no task-00", "pre")
+        self.act("Retry", "task-00", ["tasks", "retry", "q", "task-00"])
+        self.sees("1 waiting, 0 running, 69 failed")
+        self.misses("task-00")
+        self.sees("task-01")
+
+    def test_a_rollout_invents_no_host_and_shows_why_one_has_failed(self) -> None:
+        self.do("rollout", "start", "os", "--version", 1, "--fleet", 1)
+        for route in ["filter=failed", "chosen=failed"]:
+            self.visit(f"rollout?name=os&{route}")
+            self.sees("No host matches")
+            self.assertEqual(self.browser.text(".card button, .more a"), "")
+        self.put_all({"+svc/web/a/instance": fields(address="10.0.0.1:80")})
+        self.conclave("rollout", "run", "os", "--id", "a", "--state-dir", "host", "--drain-host", "10.0.0.1",
+                      "--drain-time", 0, "--", "sh", "-c", 'echo "$0" >&2; exit 100', MARKUP).wait()
+        self.visit("rollout?name=os")
+        self.click("Show output")
+        self.sees(MARKUP, "pre")
+        self.fits_narrow_screens()
+        self.visit("host?name=10.0.0.1")
+        self.begin("Restore all", "", ["override", "--host", "10.0.0.1", "--clear"])
+        self.sees("a drain of the rollout os, which ends now", "dialog")
+
+    def test_a_host_is_drained_by_its_name_as_the_command_does_it(self) -> None:
+        def addresses() -> list[str]:
+            return self.output("discover", "web", "-w", "addr").split()
+        instances = {f"+svc/web/{name}/instance": fields(address=f"{address}:80", host=host, own_address=1)
+                     for name, host, address in [("a", "web-1", "10.0.0.1"), ("b", "web-1", "10.1.0.1"), ("c", "web-2", "10.0.0.2")]}
+        self.put_all(instances)
+        self.visit("host?name=web-1")
+        self.act("Drain all", "", ["override", "--host", "web-1"])
+        self.assertEqual(addresses(), ["10.0.0.2:80"])
+        self.assertEqual(self.output("override", "--host", "10.1.0.1", "--clear"), "web b\n")
+        self.do("del", "+svc/web/a/instance")
+        self.do("del", "+svc/web/b/instance")
+        self.assertEqual(self.output("override", "--host", "web-1", "--clear"), "web a\n")
+        self.assertEqual(self.conclave("override", "--host", "web-9").wait(), 1)
+
+        self.store_call("lease/grant", {"TTL": 600, "ID": 7})
+        self.put_all({"+svc/db/leader/instance": fields(address="10.0.0.2:5432")}, lease=7)
+        self.visit("host?name=web-2")
+        self.sees("2 instances")
+        self.begin("Drain all", "", ["override", "--host", "web-2"])
+        self.confirm()
+        self.sees("still gets requests here", "dialog .bad")
+        self.assertEqual(addresses(), [])
+        self.assertEqual(self.conclave("override", "--host", "web-2").wait(), 1)
 
 
 class StatesOnEtcd(States):

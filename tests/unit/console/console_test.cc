@@ -185,7 +185,7 @@ TEST(StateCache, WhatHasVanishedIsVacantForAnHourOrAsLongAsItIsExpected) {
   cache.load({});  // the store was wiped
   cache.refresh(5);
   EXPECT_THAT(briefly(cache.findings()),
-              ElementsAre("!e no_leader", "!db no_instance", "!web no_instance"));
+              ElementsAre("!db no_instance", "!web no_instance", "e no_leader"));
   cache.refresh(4 + StateCache::kVacancyMs);
   EXPECT_EQ(cache.findings().size(), 3U);
   EXPECT_TRUE(cache.refresh(5 + StateCache::kVacancyMs));
@@ -315,8 +315,53 @@ TEST(Action, WarnsIfAServiceWouldHaveNoInstanceLeft) {
   EXPECT_EQ(warning({Kind::set_weight, "db", "a", "", "1"}), "");
   EXPECT_EQ(warning({Kind::drain, "db", "b"}), "");
   EXPECT_EQ(warning({Kind::drain, "web", "a"}), "");
-  EXPECT_EQ(warning({Kind::drain_host, "two"}), "") << "an election's entry is left alone";
+  EXPECT_THAT(warning({Kind::drain_host, "two"}), testing::StartsWith("master still gets requests"))
+      << "an election's entry is left alone";
   EXPECT_THAT(warning({Kind::drain, "master", "leader"}), testing::HasSubstr("of master "));
+}
+
+TEST(Action, WarnsIfARestoreEndsARolloutsDrain) {
+  using Kind = Action::Kind;
+  StateCache cache;
+  cache.apply({put_at(2, "+svc/web/a/instance", "address=one:1\n"),
+               put_at(3, "+svc/web/a/override", "status=draining\nhost=one\nowner=rollout os/a\n"),
+               put_at(4, "+svc/web/b/instance", "address=two:1\n"),
+               put_at(5, "+svc/web/b/override", "status=draining\nhost=two\n")},
+              1);
+  cache.refresh(1);
+  const auto warning = [&cache](const Action& action) {
+    return warning_for(cache.state(), cache.keys(), action);
+  };
+  EXPECT_THAT(warning({Kind::clear_host, "one"}), testing::HasSubstr("rollout os, which ends"));
+  EXPECT_THAT(warning({Kind::clear, "web", "a"}), testing::HasSubstr("rollout os, which ends"));
+  EXPECT_EQ(warning({Kind::clear_host, "two"}), "");
+  EXPECT_EQ(warning({Kind::clear, "web", "b"}), "");
+}
+
+TEST(Action, AHostsNameStandsForAllItsInstancesAndAnAddressForThoseThatHaveIt) {
+  const auto on = [](const std::string& host, const std::string& address) {
+    return "address=" + address + ":80\nown_address=1\nhost=" + host + "\n";
+  };
+  StateCache cache;
+  cache.apply({put_at(2, "+svc/api/a/instance", on("web-1.east", "10.0.0.1")),
+               put_at(3, "+svc/web/b/instance", on("web-1.east", "192.168.0.1")),
+               put_at(4, "+svc/web/c/instance", on("web-1.west", "10.0.0.2")),
+               put_at(5, "+svc/web/d/instance", on("web-2.west", "10.0.0.3"))},
+              1);
+  CachedStore store(cache.keys());
+  const auto ids = [&store](const std::string& host) {
+    const Result<HostTarget> target = find_target(store, host);
+    if (!target) return target.error().message;
+    std::string all;
+    for (const InstanceName& name : target->instances) all += name.id;
+    return all;
+  };
+  EXPECT_EQ(ids("WEB-1.east."), "ab");
+  EXPECT_EQ(ids("192.168.0.1"), "b");
+  EXPECT_EQ(ids("web-2"), "d");
+  EXPECT_EQ(ids("web-3"), "");
+  EXPECT_THAT(ids("web-1"), testing::HasSubstr("ambiguous"));
+  EXPECT_THAT(ids("web-2:80"), testing::HasSubstr("is no host"));
 }
 
 TEST(Access, ActionsNeedLoopbackOrALoginOrAConsent) {
@@ -389,7 +434,9 @@ class RacingStore final : public PartialStore {
 TEST(Action, ItsGuardIsPartOfTheTransactionThatWrites) {
   const KeyCache nothing;
   RacingStore store(CachedStore(nothing).executor());
-  const Result<void> done = carry_out(store, {Action::Kind::drain, "web", "a", "", "", "", {5, 0}});
+  std::string warning;
+  const Result<void> done =
+      carry_out(store, {Action::Kind::drain, "web", "a", "", "", "", {5, 0}}, warning);
   ASSERT_FALSE(done);
   EXPECT_EQ(done.error(), changed_meanwhile());
   EXPECT_THAT(store.compares,

@@ -4,20 +4,15 @@
 #include <span>
 #include <string>
 
-#include "conclave/base/bytes.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
-#include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/text.h"
 #include "conclave/cli/verbs/context.h"
+#include "conclave/console/acting/overriding.h"
 #include "conclave/machine/actions.h"
 #include "conclave/registry/entries.h"
-#include "conclave/registry/host_match.h"
-#include "conclave/registry/host_override.h"
 #include "conclave/registry/registry.h"
 #include "conclave/registry/summary.h"
-#include "conclave/rollout/stored/drains.h"
-#include "conclave/session/store_calls.h"
 
 namespace conclave::cli {
 namespace {
@@ -33,6 +28,7 @@ struct OverrideRequest {
   std::string service{};
   std::string id{};
   std::optional<InstanceOverride> decided{};  // nullopt: --clear
+  std::optional<std::int64_t> weight{};       // may accompany --clear
 };
 
 Result<OverrideRequest> override_request(const Arguments& arguments) {
@@ -43,7 +39,8 @@ Result<OverrideRequest> override_request(const Arguments& arguments) {
   const bool has_decision =
       arguments.has(kOverrideStatusFlag) || arguments.has(kOverrideWeightFlag);
   const bool clears = arguments.get(kClearFlag);
-  if (clears ? has_decision : !has_decision && !has_host) {
+  const bool keeps_weight = !has_host && !arguments.has(kOverrideStatusFlag);
+  if (clears ? has_decision && !keeps_weight : !has_decision && !has_host) {
     return usage_error("override takes --status or --weight, or else --clear");
   }
   OverrideRequest request;
@@ -53,22 +50,25 @@ Result<OverrideRequest> override_request(const Arguments& arguments) {
     request.service = arguments.operands.at(0);
     request.id = arguments.operands.at(1);
   }
+  if (arguments.has(kOverrideWeightFlag)) request.weight = arguments.get(kOverrideWeightFlag);
   if (clears) return request;
-  InstanceOverride decided{.reason = arguments.get(kOverrideReasonFlag)};
+  InstanceOverride decided{.weight = request.weight, .reason = arguments.get(kOverrideReasonFlag)};
   if (!has_decision) decided.status = InstanceStatus::draining;
   if (arguments.has(kOverrideStatusFlag)) {
     const auto status = parse_status(arguments.get(kOverrideStatusFlag));
     if (!status) return status.error();
     decided.status = *status;
   }
-  if (arguments.has(kOverrideWeightFlag)) decided.weight = arguments.get(kOverrideWeightFlag);
   request.decided = decided;
   return request;
 }
 
 int override_host(Client& client, const std::string& host,
                   const std::optional<InstanceOverride>& decided) {
-  const auto names = decided ? decide_host(client, host, *decided) : undecide_host(client, host);
+  const Result<console::HostTarget> target = console::find_target(client, host);
+  if (!target) return fail(target.error());
+  if (!decided) std::ranges::for_each(console::rollout_warnings(client, *target), say);
+  const auto names = console::override_host(client, *target, decided);
   if (!names) {
     const int status = fail(names.error());
     if (machine::is_transient(names.error().code)) {
@@ -76,56 +76,27 @@ int override_host(Client& client, const std::string& host,
     }
     return status;
   }
-  const auto leaders = leaders_at(client, host);
-  if (!leaders) return fail(leaders.error());
-  if (names->empty() && leaders->empty()) {
-    return fail({Errc::not_found,
-                 decided ? "no instance has an address at " + host
-                         : formatted("nothing was decided about {}; for a rollout's drain, see {}",
-                                     host, advised_command("status"))});
-  }
   std::string lines;
   for (const InstanceName& name : *names) {
     lines.append(printable(name.service)).append(" ").append(printable(name.id)).append("\n");
   }
   const int printed = print(lines);
-  // A script must not go on to stop a machine that still gets requests.
-  if (!decided || leaders->empty() || registry::gets_requests(Instance{}, decided)) return printed;
-  return fail({Errc::refused, formatted("{} still gets requests here, because this machine leads "
-                                        "its election; to move them, use {}",
-                                        printable(leaders->front().service),
-                                        advised_command("elect", {"NAME"}, {{"--hand-over"}}))});
-}
-
-// Says whose drain an order ends or leaves. `host` is empty if the order is for one instance.
-void name_rollouts(Client& client, const std::string& prefix, const std::string& host) {
-  const auto read = session::read(client, {.key = prefix, .range_end = prefix_end(prefix)});
-  if (!read) return;
-  const bool stays = !host.empty() && std::ranges::any_of(read->kvs, [&host](const KeyValue& kv) {
-    return registry::host_mark_of(kv).host == host && registry::host_mark_of(kv).owner.empty();
-  });
-  for (const KeyValue& kv : read->kvs) {
-    for (const rollout::Drain& drain : rollout::drains_in(kv)) {
-      if (!host.empty() && drain.host != host) continue;
-      say(printable(kv.key + " has a drain of the rollout " + drain.rollout) +
-          (stays ? "; to end that too, run this again" : ", which ends now"));
-    }
-  }
+  if (!decided || registry::gets_requests(Instance{}, decided)) return printed;
+  const Result<void> drained = console::check_no_leader(client, *target);
+  return drained ? printed : fail(drained.error());
 }
 
 int run_override(const Arguments& arguments) {
   const auto request = override_request(arguments);
   if (!request) return fail(request.error());
-  const auto& [host, service, id, decided] = *request;
+  const auto& [host, service, id, decided, weight] = *request;
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  if (host && !decided)
-    name_rollouts(*client, registry::registry_prefix(), registry::canonical_host(*host));
-  if (!host && (!decided || decided->status))
-    name_rollouts(*client, registry::instance_prefix(service, id), "");
   if (host) return override_host(*client, *host, decided);
+  if (!decided || decided->status)
+    std::ranges::for_each(console::rollout_warnings(*client, {"", {{service, id}}}), say);
   if (!decided) {
-    const Result<void> done = Registry::undecide(*client, service, id);
+    const Result<void> done = console::clear_override(*client, {service, id}, weight);
     return done ? 0 : fail(done.error());
   }
   const Result<bool> done = Registry::decide(*client, service, id, *decided);
@@ -136,12 +107,12 @@ int run_override(const Arguments& arguments) {
 
 constexpr Flag kOverrideFlags[] = {
     {kOverrideHostFlag,
-     {.help = "select all instances whose address has this host, instead of SERVICE and ID"}},
+     {.help = "select all instances at this address, or of the host with this name"}},
     {kOverrideStatusFlag, {.help = "starting, up, draining or down"}},
     {kOverrideWeightFlag, {.help = "the instance's share of the requests, from 0 to 256"}},
     {kOverrideReasonFlag, {.help = "reason that conclave discover shows"}},
     {kClearFlag,
-     {.help = "remove the override: the instance's own status and weight apply again",
+     {.help = "remove the override, or with --weight replace it by only that weight",
       .excludes = "reason"}},
 };
 

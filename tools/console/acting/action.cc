@@ -8,7 +8,6 @@
 #include "conclave/console/acting/silencing.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
-#include "conclave/registry/host_override.h"
 #include "conclave/rollout/stored/entries.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/tasks/entries.h"
@@ -53,7 +52,8 @@ Result<void> check_action_value(const Action& action) {
     const Result<Share> limit = Share::parse("the limit", action.value);
     if (!limit) return limit.error();
   }
-  if (action.kind != ActionKind::set_weight) return {};
+  const bool keeps_weight = action.kind == ActionKind::clear && !action.value.empty();
+  if (action.kind != ActionKind::set_weight && !keeps_weight) return {};
   const auto weight = parse_integer<std::int64_t>(action.value);
   if (!weight) return Error{Errc::invalid_argument, "the weight must be a number from 0 to 256"};
   return InstanceOverride{.weight = weight}.check();
@@ -171,26 +171,33 @@ std::vector<std::int64_t> seen_of_problem(const Finding& finding) {
   return {static_cast<std::int64_t>(finding.subjects_digest >> 1)};
 }
 
-std::vector<InstancePointer> instances_on(const StoreState& state, const std::string& host) {
+std::vector<InstancePointer> instances_on(const StoreState& state, const HostTarget& target) {
   std::vector<InstancePointer> found;
-  for (const auto& [name, item] : state[Section::services]) {
-    for (const InstancePointer& one : item.as<ServiceRecord>().view->instances()) {
-      if (machine_of(one->instance) == host) found.push_back(one);
-    }
+  for (const auto& [service, id] : target.instances) {
+    const auto* const record = state.find<ServiceRecord>(Section::services, service);
+    if (record == nullptr) continue;
+    if (InstancePointer one = record->view->find(id)) found.push_back(std::move(one));
   }
   return found;
 }
 
 std::string warning_for(const StoreState& state, const KeyCache& cached, const Action& action) {
-  const bool zeroes_weight = action.kind == ActionKind::set_weight && std::stoll(action.value) == 0;
-  const bool drains_host = action.kind == ActionKind::drain_host;
-  if (action.kind != ActionKind::drain && !zeroes_weight && !drains_host) return {};
+  if (action.kind < ActionKind::drain || action.is_about_silence()) return {};
+  if (action.kind == ActionKind::set_weight && std::stoll(action.value) != 0) return {};
+  CachedStore store(cached);
+  const Result<HostTarget> target = action.is_about_host()
+                                        ? find_target(store, action.name)
+                                        : HostTarget{"", {{action.name, action.target}}};
+  if (!target) return {};
+  if (action.kind == ActionKind::clear || action.kind == ActionKind::clear_host) {
+    const std::vector<std::string> all = rollout_warnings(store, *target);
+    return all.empty() ? "" : "The upgrade has not succeeded here: " + all.front() + ".";
+  }
   const auto is_drained = [&](const InstancePointer& one) {
     const Instance& instance = one->instance;
-    if (!drains_host) return instance.service == action.name && instance.id == action.target;
     const KeyValue& kv = cached.entry(registry::instance_key(instance.service, instance.id));
-    const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
-    return name && registry::is_instance_on(*name, kv, action.name);
+    return std::ranges::contains(target->instances, InstanceName{instance.service, instance.id}) &&
+           !(action.is_about_host() && registry::is_election_entry({.id = instance.id}, kv));
   };
   std::string services;
   for (const auto& [name, item] : state[Section::services]) {
@@ -198,8 +205,10 @@ std::string warning_for(const StoreState& state, const KeyCache& cached, const A
     if (available.empty() || !std::ranges::all_of(available, is_drained)) continue;
     services.append(services.empty() ? "" : ", ").append(name);
   }
-  if (services.empty()) return {};
-  return "This takes the last instance of " + services + " out of service. Requests will fail.";
+  if (!services.empty())
+    return "This takes the last instance of " + services + " out of service. Requests will fail.";
+  const auto drained = action.is_about_host() ? check_no_leader(store, *target) : Result<void>();
+  return drained ? "" : drained.error().message + ".";
 }
 
 Result<std::vector<Compare>> guard_of(const Action& action) {
@@ -242,6 +251,7 @@ std::vector<std::string> command_of(const Action& action) {
   if (!are_operands_last) words.append_range(parts.operands);
   if (!parts.flag.empty()) add_flag(parts.flag, parts.value);
   if (action.kind == ActionKind::clear_host) add_flag("--clear", std::nullopt);
+  if (action.kind == ActionKind::clear && !action.value.empty()) add_flag("--weight", action.value);
   if (action.kind == ActionKind::silence) {
     // The console remembers an item that has vanished, but the command has to be told of it.
     if (action.key.ends_with("/no_leader")) add_flag("--expect-elections", parts.operands.at(1));

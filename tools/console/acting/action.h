@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "conclave/base/result.h"
+#include "conclave/console/acting/overriding.h"
 #include "conclave/console/reading/key_cache.h"
 #include "conclave/console/reading/store_state.h"
 #include "conclave/store/types.h"
@@ -49,7 +50,7 @@ struct Action {
   // of the candidate that is to become leader.
   std::string target{};
   std::string key{};    // the store key of the silence, lock holder or leader to act on
-  std::string value{};  // the new limit or weight, or the silence's duration
+  std::string value{};  // the new limit, the new or kept weight, or the silence's duration
   std::string reason{};
   std::vector<std::int64_t> seen{};  // the revisions that the page showed; see seen_in()
 
@@ -75,13 +76,13 @@ std::vector<std::int64_t> seen_of_host(const KeyCache& cached,
                                        const std::vector<InstancePointer>& instances);
 // Returns Action::seen for silencing a problem: one digest of what the problem affects.
 std::vector<std::int64_t> seen_of_problem(const Finding& finding);
-std::vector<InstancePointer> instances_on(const StoreState& state, const std::string& host);
+std::vector<InstancePointer> instances_on(const StoreState& state, const HostTarget& target);
 
 // Returns compares that succeed only if the action's keys still have the revisions in `seen`. The
 // list is empty for host and silence actions. Fails with invalid_argument if the action is invalid.
 Result<std::vector<Compare>> guard_of(const Action& action);
 
-// Returns a warning if the action would leave a service without an available instance, or else "".
+// Warns if the action would empty a service, miss a leader or end a rollout's drain.
 std::string warning_for(const StoreState& state, const KeyCache& cached, const Action& action);
 
 // Returns the arguments of the equivalent `conclave` command. If they contain "--", put any further

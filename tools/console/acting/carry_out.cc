@@ -5,9 +5,10 @@
 #include <utility>
 #include <variant>
 
+#include "conclave/base/text/numbers.h"
 #include "conclave/console/reading/partial_store.h"
 #include "conclave/election/election.h"
-#include "conclave/registry/host_override.h"
+#include "conclave/registry/entries.h"
 #include "conclave/registry/registry.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/semaphore/semaphore.h"
@@ -122,9 +123,12 @@ Result<std::vector<Txn>> joined_writes(const Action& action, const std::vector<C
     }
     add(compare, write ? write.mapped() : nullptr);
   }
-  // The page did not show these instances. One that is not running is restored all the same.
-  if (!writes.empty() && action.kind == Action::Kind::drain_host) return changed_meanwhile();
-  for (const auto& [key, write] : writes) add(write->compares.front(), write);
+  for (const auto& [key, write] : writes) {
+    // The page did not show this instance. So it is drained only if it is stale, not if it is new.
+    if (const auto name = registry::parse_key(key); name && action.kind == Action::Kind::drain_host)
+      add(modified_at(registry::instance_key(name->service, name->id), 0), nullptr);
+    add(write->compares.front(), write);
+  }
   return parts;
 }
 
@@ -159,7 +163,8 @@ Result<void> begin_release(Store& store, const Action& action) {
   return !done && done.error().code == Errc::would_block ? Result<void>() : done;
 }
 
-Result<void> call_recipe(Store& store, const Action& action, const std::stop_token& stop) {
+Result<void> call_recipe(Store& store, const Action& action, std::string& warning,
+                         const std::stop_token& stop) {
   using Kind = Action::Kind;
   const std::string& name = action.name;
   const auto order = [&](RolloutOrder::Kind kind) {
@@ -167,12 +172,14 @@ Result<void> call_recipe(Store& store, const Action& action, const std::stop_tok
     return Rollout(store, name).order({.kind = kind, .host = host, .reason = action.reason});
   };
   const InstanceOverride draining{.status = InstanceStatus::draining, .reason = action.reason};
+  const HandOverOptions hand_over{.stop = stop,
+                                  .deadline = store.executor().now() + kHandOverTimeout,
+                                  .on_warning = [&](const std::string& text) { warning = text; }};
   switch (action.kind) {
     case Kind::break_lock:
       return without_value(session::advance_break(store, name, Fence{action.seen.front()}));
     case Kind::hand_over:
-      return without_value(Election::hand_over(store, name, action.target, stop,
-                                               store.executor().now() + kHandOverTimeout));
+      return without_value(Election::hand_over(hand_over, store, name, action.target));
     case Kind::release:
       return begin_release(store, action);
     case Kind::set_limit:
@@ -211,19 +218,10 @@ Result<void> call_recipe(Store& store, const Action& action, const std::stop_tok
       return without_value(
           Registry::decide(store, name, action.target, {.weight = std::stoll(action.value)}));
     case Kind::clear:
-      return Registry::undecide(store, name, action.target);
-    case Kind::drain_host:
-      return without_value(decide_host(store, name, draining));
-    case Kind::silence:
-    case Kind::unsilence:
-      return Error{Errc::invalid_argument, "a silence is no order to a recipe"};
-    case Kind::clear_host:
-      break;
+      return clear_override(store, {name, action.target}, parse_integer<int64_t>(action.value));
+    default:
+      return Error{Errc::invalid_argument, "this action is no order to one recipe"};
   }
-  const Result<std::vector<InstanceName>> cleared = undecide_host(store, name);
-  if (cleared && cleared->empty())
-    return Error{Errc::not_found, name + " is not drained as a host"};
-  return without_value(cleared);
 }
 
 }  // namespace
@@ -232,24 +230,28 @@ Error changed_meanwhile() {
   return {Errc::mismatch, "this has changed since the page showed it, so nothing was done"};
 }
 
-Result<void> carry_out(Store& store, const Action& action, const std::stop_token& stop) {
+Result<void> carry_out(Store& store, const Action& action, std::string& warning,
+                       const std::stop_token& stop) {
   const Result<std::vector<Compare>> guard = guard_of(action);
   if (!guard) return guard.error();
   // A recipe that finds nothing to write would not meet the guard.
   if (Result<void> holds = check_guard(store, *guard); !holds) return holds;
   // A break has its own guard, and must not fail if the holder leaves between its writes.
-  if (action.kind == Action::Kind::break_lock) return call_recipe(store, action, stop);
+  if (action.kind == Action::Kind::break_lock) return call_recipe(store, action, warning, stop);
   const auto guarded = std::make_shared<GuardedStore>(store, *guard);
-  Result<void> done = call_recipe(*guarded, action, stop);
+  Result<void> done = call_recipe(*guarded, action, warning, stop);
   // The recipe may have left a last task that uses its store.
   store.executor().post([guarded] {});
   return done;
 }
 
-Result<void> carry_out_on_host(Store& store, const Action& action,
+Result<void> carry_out_on_host(Store& store, const Action& action, const HostTarget& target,
                                const std::vector<Compare>& guard) {
   const auto planning = std::make_shared<PlanningStore>(store);
-  const Result<void> planned = call_recipe(*planning, action, {});
+  std::optional<InstanceOverride> decided;
+  if (action.kind == Action::Kind::drain_host)
+    decided = {.status = InstanceStatus::draining, .reason = action.reason};
+  const auto planned = override_host(*planning, target, decided);
   store.executor().post([planning] {});
   if (!planned) return before_writing(planned.error());
   const Result<std::vector<Txn>> parts = joined_writes(action, guard, planning->planned);
@@ -264,7 +266,7 @@ Result<void> carry_out_on_host(Store& store, const Action& action,
     const std::string why = answer ? "one has changed meanwhile" : answer.error().message;
     return Error{Errc::mismatch, "this was done only for some of the instances: " + why};
   }
-  return {};
+  return decided ? check_no_leader(store, target) : Result<void>();
 }
 
 }  // namespace conclave::console

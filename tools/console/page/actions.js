@@ -21,6 +21,11 @@ function toast(tone, text) {
   toastTimer = setTimeout(() => draw("toast"), tone === "good" ? 4000 : 15000);
 }
 
+/** The second half of a double tap must not answer a question or a warning that has just appeared. */
+const disarmBriefly = () => dialog.animate({ pointerEvents: ["none", "none"] }, 500);
+/** Nor must a second Enter, in the field that has just got the focus. @param {KeyboardEvent} event */
+const onkeydown = ({ key, repeat }) => key !== "Enter" || !(repeat || dialog.getAnimations().length > 0);
+
 /** @param {unknown} error */
 function outcomeOf(error) {
   const isKnown = error instanceof Error && error.cause && error.cause !== 504;
@@ -70,9 +75,8 @@ function ask(question) {
     const typed = JSON.stringify(values);
     const answer = await call("command", body()).catch((error) => ({ error: `${capital(messageOf(error))}.` }));
     if (typed !== JSON.stringify(values) || form.isRefused) return;
-    form.command = answer.command ?? "";
-    form.warning = answer.warning ?? "";
-    form.error = answer.error ?? "";
+    if (answer.warning && !form.warning) disarmBriefly();
+    Object.assign(form, { command: "", warning: "", error: "" }, answer);
     if (isOpen()) show();
   }
 
@@ -89,11 +93,13 @@ function ask(question) {
       form.isBusy = false;
       return isOpen() ? show() : undefined;
     }
-    const error = await call("act", body()).then(() => null, (thrown) => thrown);
+    const { error, warning } = await call("act", body()).catch((thrown) => ({ error: thrown }));
     Object.assign(form, { isBusy: false, error: error ? outcomeOf(error) : "", isRefused: error?.cause === 409 });
     if (state.pausedAt) follow();
+    if (form.isRefused) disarmBriefly();
     if (form.error && isOpen()) return show();
     if (isOpen()) dialog.close();
+    if (warning) return toast("warn", `${question.done}. Warning: ${warning}.`);
     toast(form.error ? "bad" : "good", form.error || question.done);
   }
 
@@ -109,7 +115,8 @@ function ask(question) {
       h("h2", { id: "ask-title" }, question.title),
       h("p", null, question.text),
       fields.map(({ name, label, required }, i) => h("label.field", null, label,
-        h("input", { name, value: values[name], oninput, required, autofocus: i === 0, autocomplete: "off", maxlength: 256 }))),
+        h("input", { name, value: values[name], oninput, onkeydown, required, autofocus: i === 0, autocomplete: "off",
+          maxlength: 256 }))),
       h(".field", null, "The same in a terminal", commandLine(form.command)),
       form.warning && h("p.alert.warn", { role: "alert" }, icon("warn"), h("span", null, form.warning)),
       form.error && h("p.alert.bad", { role: "alert" }, icon("warn"), h("span", null, form.error)),
@@ -124,6 +131,7 @@ function ask(question) {
   dialog.close();
   show();
   dialog.showModal();
+  disarmBriefly();
   preview();
 }
 

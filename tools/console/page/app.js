@@ -47,6 +47,7 @@ function navigate() {
   if (!Object.hasOwn(VIEWS, route.view)) return location.replace("#/overview");
   const isNew = !isSamePage(route, state.route);
   state.route = route;
+  document.querySelector("dialog")?.close();
   follow();
   redraw();
   if (!isNew) return;

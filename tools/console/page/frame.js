@@ -61,12 +61,13 @@ function controls() {
     frame?.user && h("button.quiet", { title: "Log out", "aria-label": "Log out", onclick: logOut }, icon("leave")));
 }
 
-function outage() {
+/** @param {Child} page */
+function outage(page) {
   const { frame, offline } = state;
   if (!offline && !frame?.trouble) return null;
   return h(".outage", { role: "alert" }, icon("warn"), h("", null,
     h("b", null, offline ? "The console is unreachable" : "The cluster does not answer"),
-    h("p", null, frame?.loaded && "This is the last known state. ", "The page goes on by itself when it is back."),
+    h("p", null, page && "This is the last known state. ", "The page goes on by itself when it is back."),
     h("p.remark", null, offline ? capital(offline) : frame?.trouble)),
   !offline && h("span", { "aria-hidden": "true" }, since(frame?.trouble_since_ms ?? 0)));
 }
@@ -79,7 +80,7 @@ export function framed(page) {
     h("button.skip", { onclick: () => document.querySelector("main")?.focus() }, "Skip to the content"),
     h("aside", null, brand(state.frame?.title), h("nav", { "aria-label": "Pages" }, SECTIONS.map(navigationLink)), controls()),
     h("main", { tabindex: -1, "data-view": page && view },
-      outage(), h(".page", { key: view === "keys" || `${view} ${name}` }, page)));
+      outage(page), h(".page", { key: view === "keys" || `${view} ${name}` }, page)));
 }
 
 let loginError = "";

@@ -115,9 +115,9 @@ function valueCard(key, revision) {
 /** @param {Keys} page @param {Route} route  that the page is for; the address may be ahead of it */
 export function keys(page, route) {
   const found = page.levels[0].total;
+  const count = route.filter ? `${number(found)} of ${counted(page.all, "key")} match.` : counted(page.all, "key");
   return [
-    heading("Keys", route.filter ? `${number(found)} of ${counted(page.all, "key")} match.` : counted(page.all, "key"),
-      searchBox("Search all names")),
+    heading("Keys", !page.error && count, searchBox("Search all names")),
     page.error ? empty("warn", "The keys cannot be listed", capital(page.error))
       : page.all === 0 ? empty("keys", "No keys", "This writes one:", "put greeting hello")
       : h(".browser", null,

@@ -68,7 +68,7 @@ function permitRow({ name, may }, one) {
     one.zone,
     !one.broken && actionButton(may, {
       action: { kind: "release", name, target: one.id, key: one.key, seen: one.seen },
-      verb: "Release", dangerous: true, title: `Release the permit of ${holder}?`, done: `Released the permit of ${holder}`,
+      verb: "Release", dangerous: true, title: `Release the permit of ${holder}?`, done: `Releasing the permit of ${holder}`,
       text: "If conclave runs a command with this permit, that is killed. A C++ or Python program is told to stop. The next " +
         `waiter for ${name} begins when the holder has stopped, or after its TTL. ` +
         "A pinned command that cannot be reached goes on.",

@@ -4,21 +4,25 @@ import { actionButton } from "./actions.js";
 import { h } from "./dom.js";
 import { icon } from "./icons.js";
 import { call, messageOf } from "./live.js";
-import { ownPage } from "./locks.js";
+import { moreRows, ownPage } from "./locks.js";
 import { alerts, badge, bar, card, listPage, stacked, table, time, who } from "./parts.js";
-import { here, link, state } from "./state.js";
+import { here, state } from "./state.js";
 import { capital, counted, number } from "./text.js";
 
-// The live page has only the beginning of each reason. The whole error is fetched for the chosen
-// task, and again if that task fails anew.
-let failure = { of: "", reason: "", output: "", trouble: "" };
+// The live page has only the first tasks, and the beginning of each reason. More tasks and the whole error of the chosen
+// one are fetched, and again whenever the queue changes.
+/** @type {{of?: string, name?: string, id?: string, reason?: string, output?: string, queue?: Queue, trouble?: string}} */
+let details = {};
 
-/** @param {Queue} queue @param {Task} task */
-function failureOf({ name }, { id, since_ms }) {
-  const of = JSON.stringify([name, id, since_ms]);
-  if (failure.of === of) return failure;
-  const own = (failure = { of, reason: "", output: "", trouble: "" });
-  call(`task?${new URLSearchParams({ name, id })}`).then((answer) => Object.assign(own, answer), (error) => {
+/** @param {Queue} live */
+function detailsOf(live) {
+  const { name, chosen: id, limit } = state.route;
+  const of = JSON.stringify([live, id, limit]);
+  if (live.name !== name || !(id || limit)) return {};
+  if (details.of === of) return details;
+  const earlier = details.name !== name ? {} : details.id === id ? details : { queue: details.queue };
+  const own = (details = { ...earlier, of, name, id, trouble: "" });
+  call(`task?${new URLSearchParams({ name, id, limit })}`).then((answer) => Object.assign(own, answer), (error) => {
     own.trouble = capital(messageOf(error));
     // So that the next drawing after a pause asks again.
     setTimeout(() => (own.of = ""), 2000);
@@ -33,18 +37,16 @@ const retryButton = ({ name, may }, { id, seen }) => seen && actionButton(may, {
   text: "The task starts next. It keeps its checkpoint, and gets all its attempts anew.",
 });
 
-/** Nothing unless a failed task of this queue is chosen. @param {Queue} queue */
-function failureCard(queue) {
+/** Nothing unless a failed task of this queue is chosen. @param {Queue} queue @param {typeof details} fetched */
+function failureCard(queue, { reason, output }) {
   const task = queue.name === state.route.name &&
     [...queue.failed_tasks, ...queue.retrying_tasks.filter((one) => one.attempts > 0)]
       .find(({ id }) => id === state.route.chosen);
   if (!task) return null;
-  const { of, reason, output, trouble } = failureOf(queue, task);
   return card(h("span.chosen", null, `Why ${task.id} has failed`),
     [h("a", { href: here({ chosen: "" }) }, "Close"), retryButton(queue, task)],
-    h(".alerts", null, trouble && h("p.alert.warn", null, icon("info"), h("span", null, trouble))),
     h("pre.block", { "aria-label": "Reason" }, h("samp.wrapped", null, reason || task.reason)),
-    output ? h("pre.value.tail", { key: of, tabindex: 0, "aria-label": "Output" }, h("samp", null, output))
+    output ? h("pre.value.tail", { key: task.id, tabindex: 0, "aria-label": "Output" }, h("samp", null, output))
       : reason && h("p.more", null, "No output is stored. conclave tasks work --keep-errors stores the end of standard error."));
 }
 
@@ -58,7 +60,7 @@ function queueCard(queue) {
   const whole = finished === null || failed_earlier === null ? 0 : waiting + running + failedNow + finished;
   /** @param {Task} task */
   const errorLink = (task) =>
-    h("a", { href: link({ view: "queues", name, chosen: task.id }), title: "Show the error" }, task.reason || "No reason");
+    h("a", { href: here({ name, chosen: task.id, filter: "" }), title: "Show the error" }, task.reason || "No reason");
   const rows = [
     ...queue.failed_tasks.map((task) => taskRow(task, badge("failed"), errorLink(task), retryButton(queue, task))),
     ...queue.running_tasks.map((task) => taskRow(task, badge(task.abandoned ? "died" : "running"), task.reason)),
@@ -75,7 +77,7 @@ function queueCard(queue) {
         Boolean(failed_earlier) && `; ${number(failed - failedNow)} had failed before it began`)),
     alerts(queue.findings),
     table(["State", "Task", "Worker", "Began", "Attempt", "", "Last failure"], rows),
-    rows.length < running + retrying + failed && h("p.more", null, "conclave tasks list shows all tasks."));
+    moreRows(queue, rows.length, running + retrying + failed));
 }
 
 /** @param {List<Queue>} page */
@@ -84,5 +86,10 @@ export function queues(page) {
     noun: "queue", about: "Tasks that wait for a worker, run, or have failed.",
     hint: "A queue is shown once it has had a task or a worker. This adds two tasks:",
     command: "tasks add videos intro.mov outro.mov",
-  }, (items) => items.map((queue) => [failureCard(queue), queueCard(queue)]));
+  }, (items) => items.map((live) => {
+    const fetched = detailsOf(live);
+    const queue = { ...live, ...fetched.queue };
+    return [fetched.trouble && h("p.alert.warn", null, icon("info"), h("span", null, fetched.trouble)),
+      failureCard(queue, fetched), queueCard(queue)];
+  }));
 }

@@ -74,7 +74,8 @@ function hostRow({ name, may, may_retire, version }, host) {
     stacked(host.address ? `${id} (${host.address})` : id, host.zone),
     h(".badges", null, badge(host.state), host.held && badge("held")),
     [host.note || (host.never_asked && "Has never asked"),
-      isAtWork && host.deadline_ms > 0 && [host.note ? "; deadline " : "deadline ", time(host.deadline_ms)]],
+      isAtWork && host.deadline_ms > 0 && [host.note ? "; deadline " : "deadline ", time(host.deadline_ms)],
+      host.output && h("a.remark", { href: link({ view: "rollout", name, chosen: id }) }, " Show output")],
     time(host.since_ms),
     [
       ["failed", "overdue", "skipped", "done"].includes(host.state) && actionButton(may, {
@@ -138,7 +139,7 @@ function planFacts(rollout) {
 
 /** @param {Rollout | null} page */
 export function rollout(page) {
-  const { name, filter } = state.route;
+  const { name, filter, chosen } = state.route;
   if (!page) {
     return [heading(name, null, null, "rollouts"),
       unknownItems("rollouts") || empty("search", "No such rollout", "None has this name at present.")];
@@ -152,11 +153,13 @@ export function rollout(page) {
       card("Plan", null, planFacts(page))),
     card("Hosts", [chosenChip(), searchBox("Host, zone or state")],
       table(["Host", "State", "Note", "Since", ""], page.hosts.map((host) => hostRow(page, host))),
-      page.total === 0 && h("p.more", null, filter ? "No such host has asked."
-        : "No host has asked yet. Each one does by conclave rollout run.",
-      filter && h("a", { href: link({ view: "rollout", name, chosen: filter }) }, `Hold or skip ${filter}`)),
+      chosen && page.hosts[0]?.output &&
+        h("pre.value.tail", { tabindex: 0, "aria-label": "Output" }, h("samp", null, page.hosts[0].output)),
+      page.total === 0 && h("p.more", null, filter || chosen ? "No host matches."
+        : "No host has asked yet. Each one does by conclave rollout run."),
       more(page.hosts.length, page.total)),
     page.successes.length > 0 && card("Latest runs", null,
-      table(["Host", "Ended"], page.successes.map((one) => [one.host, time(one.ended_ms)]))),
+      table(["Host", "Ended"], page.successes.map((one) => [one.host, time(one.ended_ms)])),
+      more(page.successes.length, page.success_count)),
   ];
 }

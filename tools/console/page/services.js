@@ -5,7 +5,7 @@ import {
   unknownItems,
 } from "./parts.js";
 import { link, state } from "./state.js";
-import { counted, number } from "./text.js";
+import { capital, counted, number } from "./text.js";
 
 /** @param {ServiceSummary} service @returns {[string, number][]} */
 const shares = ({ counts }) => ["up", "starting", "draining", "idle", "down"].map((name) => [name, counts[name] ?? 0]);
@@ -31,13 +31,14 @@ export function services(page) {
 }
 
 /** @param {Instance} one */
-function instanceButtons({ service, id, may, seen, state: status, overridden, weight }) {
+function instanceButtons({ service, id, may, seen, state: status, overridden, weight, kept_weight }) {
   /** @param {string} kind */
   const action = (kind) => ({ kind, name: service, target: id, seen });
   return [
     overridden && actionButton(may, {
-      action: action("clear"), verb: "Restore", title: `Restore ${id}?`, done: `Restored ${id}`,
-      text: "The override is removed, so its own status and weight count again.",
+      action: { ...action("clear"), value: kept_weight }, verb: "Restore", title: `Restore ${id}?`, done: `Restored ${id}`,
+      text: kept_weight ? `Its own status counts again. It keeps the weight ${kept_weight} until you restore it once more.`
+        : "The override is removed, so its own status and weight count again.",
     }),
     !(overridden && status === "draining") && actionButton(may, {
       action: action("drain"), verb: "Drain", title: `Drain ${id}?`, done: `Draining ${id}`, field: REASON,
@@ -99,7 +100,7 @@ export function service(page) {
 }
 
 /** @param {HostPage} page */
-export function host({ name, may, seen, drained, total, instances, absent }) {
+export function host({ name, error, may, seen, drained, total, instances, absent }) {
   const buttons = [
     (drained || absent.total > 0) && actionButton(may, {
       action: { kind: "clear_host", name, seen }, verb: "Restore all", title: `Restore ${name}?`, done: `Restored ${name}`,
@@ -107,13 +108,12 @@ export function host({ name, may, seen, drained, total, instances, absent }) {
     }),
     total > 0 && actionButton(may, {
       action: { kind: "drain_host", name, seen }, verb: "Drain all", title: `Drain ${counted(total, "instance")} on ${name}?`,
-      text: "They get no new requests, in any service, until the host is restored. An instance that stands for an " +
-        "election's leader is left alone.", done: `Draining ${name}`, field: REASON,
+      text: "They get no new requests, in any service, until the host is restored.", done: `Draining ${name}`, field: REASON,
     }),
   ];
   return [
     heading(name, `A host with ${counted(total, "instance")}`, buttons, "services"),
-    total === 0 ? unknownItems("services") || empty("search", "No instances", "No instance has this host in its address.")
+    total === 0 ? unknownItems("services") || empty("search", "No instances", capital(error) || "None is on such a host.")
       : h("section.card", null, instanceTable(instances, true), more(instances.length, total)),
     absentCard(absent),
   ];

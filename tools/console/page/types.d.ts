@@ -67,11 +67,11 @@ interface RolloutSummary extends Item {
 }
 interface Host {
   id: string; zone: string; state: string; held: boolean; note: string; since_ms: number;
-  deadline_ms: number; seen: string; address: string; never_asked: boolean;
+  deadline_ms: number; seen: string; address: string; never_asked: boolean; output: string;
 }
 interface Rollout extends RolloutSummary {
   may: boolean; seen: string; seen_plan: string; failures: number; started_ms: number; estimated_end_ms: number;
-  may_retire: boolean; successes: { host: string; ended_ms: number }[];
+  may_retire: boolean; success_count: number; successes: { host: string; ended_ms: number }[];
   plan: {
     waves: number[]; limit: number; zone_limit: number; soak_ms: number; failure_budget: number; windows: string[];
     keep_up: { service: string; instances: number }[]; recheck: boolean; listed: number;
@@ -79,13 +79,15 @@ interface Rollout extends RolloutSummary {
   window_closes: string; next_window: string; next_window_ms: number; total: number; hosts: Host[]; zones: Zone[];
 }
 interface Instance {
-  service: string; id: string; address: string; host: string; zone: string; version: string; state: string;
+  service: string; id: string; address: string; host: string; zone: string; version: string; state: string; kept_weight: string;
   weight: number; tags: string[]; check_failure: string; overridden: boolean; reason: string; may: boolean; seen: string;
 }
 interface ServiceSummary extends Item { count: number; zone_count: number; counts: Record<string, number> }
 interface Absent { total: number; items: Instance[] }
 interface Service extends ServiceSummary { absent: Absent; total: number; instances: Instance[]; zones: Zone[] }
-interface HostPage { name: string; may: boolean; seen: string; drained: boolean; absent: Absent; total: number; instances: Instance[] }
+interface HostPage {
+  name: string; error: string; may: boolean; seen: string; drained: boolean; absent: Absent; total: number; instances: Instance[];
+}
 
 interface Folder { folder: string; total: number; entries: { path: string; keys: number }[] }
 interface Keys { all: number; error: string; revision: string; levels: Folder[] }
@@ -94,7 +96,7 @@ interface Version {
 }
 interface Versions { versions: Version[]; end: "more" | "first" | "compacted"; next: string }
 
-interface Action { kind: string; name: string; target?: string; key?: string; seen: string }
+interface Action { kind: string; name: string; target?: string; key?: string; value?: string; seen: string }
 interface Field { name: "value" | "reason"; label: string; value?: string; required?: boolean }
 interface Question {
   action: Action; verb: string; title: string; text: string; done: string; dangerous?: boolean;

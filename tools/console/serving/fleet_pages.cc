@@ -53,6 +53,7 @@ Json rollout_host_json(const Model& model, const std::string& name, const Rollou
           {"state", name_of(host.state)},
           {"held", host.held},
           {"note", label_text(host.note)},
+          {"output", page_text(host.output)},
           {"address", label_text(host.address)},
           {"never_asked", host.never_asked},
           {"since_ms", host.since_ms},
@@ -88,6 +89,7 @@ std::string_view state_of(const KnownInstance& known) {
 Json instance_json(const Model& model, const KnownInstance& one) {
   const Instance& instance = one.instance;
   const Action drain{Action::Kind::drain, instance.service, instance.id};
+  const InstanceOverride decided = one.decided.value_or(InstanceOverride());
   return {{"service", page_text(instance.service)},
           {"id", page_text(instance.id)},
           {"address", label_text(instance.address)},
@@ -96,10 +98,12 @@ Json instance_json(const Model& model, const KnownInstance& one) {
           {"version", label_text(instance.version)},
           {"state", state_of(one)},
           {"weight", instance.weight},
-          {"tags", first_of(instance.tags, 8, label_text)},
+          {"tags", first_of(instance.tags, kCellsMax, label_text)},
           {"check_failure", label_text(instance.check_failure)},
           {"overridden", one.decided.has_value()},
-          {"reason", one.decided ? label_text(one.decided->reason) : ""},
+          // Restoring a drained instance undoes the drain, and not a weight that was set apart.
+          {"kept_weight", decided.status && decided.weight ? std::to_string(*decided.weight) : ""},
+          {"reason", label_text(decided.reason)},
           {"may", may_do(model, drain)},
           {"seen", seen_json(seen_in(model.cache.keys(), drain))}};
 }
@@ -158,12 +162,13 @@ Json rollout_page(const Model& model, const PageQuery& query) {
               {"window_closes", label_text(rollout.window_closes)},
               {"next_window", label_text(rollout.next_window)},
               {"next_window_ms", rollout.next_window_ms}});
-  constexpr std::size_t kMostSuccesses = 100;
+  std::size_t success_count = 0;
   Json& successes = out["successes"] = Json::array();
   for (const auto& [host, ended_ms] : state.successes) {
-    if (successes.size() == kMostSuccesses || !matches(host, query.filter)) continue;
+    if (!matches(host, query.filter) || ++success_count > query.limit) continue;
     successes.push_back({{"host", label_text(host)}, {"ended_ms", ended_ms}});
   }
+  out["success_count"] = success_count;
   Grid grid;
   std::vector<const RolloutHost*> listed;
   for (const RolloutHost& host : state.hosts) {
@@ -177,9 +182,6 @@ Json rollout_page(const Model& model, const PageQuery& query) {
   std::ranges::stable_partition(listed, [](const RolloutHost* host) {
     return host->state == RolloutHost::State::overdue || host->state == RolloutHost::State::failed;
   });
-  // A host can be held or skipped before it has ever asked.
-  const RolloutHost unknown{.id = query.chosen};
-  if (listed.empty() && !query.chosen.empty()) listed.push_back(&unknown);
   out["total"] = listed.size();
   out["hosts"] = first_of(listed, query.limit, [&](const RolloutHost* host) {
     return rollout_host_json(model, query.name, *host);
@@ -259,12 +261,15 @@ Json service_page(const Model& model, const PageQuery& query) {
 
 Json host_page(const Model& model, const PageQuery& query) {
   const KeyCache& cached = model.cache.keys();
-  const std::vector<InstancePointer> all = instances_on(model.cache.state(), query.name);
+  CachedStore store(cached);
+  const Result<HostTarget> target = find_target(store, query.name);
+  const auto all = instances_on(model.cache.state(), target.value_or(HostTarget()));
   const bool is_drained = std::ranges::any_of(all, [&](const InstancePointer& one) {
     const std::string key = registry::override_key(one->instance.service, one->instance.id);
     return !registry::host_mark_of(cached.entry(key)).host.empty();
   });
   Json out = {{"name", page_text(query.name)},
+              {"error", target ? "" : label_text(target.error().message)},
               {"may", may_do(model, {Action::Kind::drain_host, query.name})},
               {"seen", seen_json(seen_of_host(cached, all))},
               {"drained", is_drained},

@@ -56,9 +56,11 @@ Json keys_page(const Model& model, const PageQuery& query) {
   constexpr std::size_t kOpenFoldersMax = 64;
   const KeyNames& names = model.names;
   const auto chosen = names.mod_revisions.find(query.chosen);
+  // In an outage, the names are not even asked for.
+  const std::string& error = model.error() ? model.error().value().message : names.error;
   Json out = {
       {"all", names.mod_revisions.size()},
-      {"error", names.is_loaded() ? "" : label_text(names.error)},
+      {"error", names.is_loaded() ? "" : label_text(error)},
       {"revision", chosen == names.mod_revisions.end() ? "" : std::to_string(chosen->second)}};
   Json& levels = out["levels"] = Json::array();
   if (!query.filter.empty()) {

@@ -51,6 +51,7 @@ Json seen_json(const std::vector<std::int64_t>& seen);
 bool may_do(const Model& model, const Action& action);
 Json findings_json(const Model& model, Section section, const std::string& name);
 
+Json task_queue_json(const TaskQueueRecord& queue, std::size_t rows);
 Json rollout_summary(const RolloutRecord& rollout);
 Json rollout_page(const Model& model, const PageQuery& query);
 Json service_summary(const ServiceRecord& service);

@@ -74,15 +74,13 @@ Json contender_json(const Contender& contender) {
   return out;
 }
 
-Json lock_json(const Model& model, const std::string& name, const LockRecord& lock,
-               std::size_t rows) {
+Json lock_json(const LockRecord& lock, std::size_t rows) {
   const std::vector<Contender>& all = lock.queue.contenders;
-  Json out = {{"may", may_do(model, {Action::Kind::break_lock, name})},
-              {"count", all.size()},
-              {"holding", std::ranges::count(all, true, &Contender::holds)}};
+  Json out = {{"count", all.size()}, {"holding", std::ranges::count(all, true, &Contender::holds)}};
   out["contenders"] = first_of(all, rows, [&lock](const Contender& contender) {
     Json one = contender_json(contender);
     one["expires_ms"] = lock.expiry_of(contender);
+    if (contender.holds) one["since_ms"] = lock.held_since_ms.at(contender.fence.revision);
     return one;
   });
   return out;
@@ -112,11 +110,9 @@ Json term_json(const TermRecord& term) {
           {"position", term.position ? std::to_string(*term.position) : ""}};
 }
 
-Json election_json(const Model& model, const std::string& name, const ElectionRecord& election,
-                   std::size_t rows) {
+Json election_json(const ElectionRecord& election, std::size_t rows) {
   const ElectionStatus& status = election.status;
-  Json out = {{"may", may_do(model, {Action::Kind::hand_over, name})},
-              {"has_leader", election.has_leader()},
+  Json out = {{"has_leader", election.has_leader()},
               {"count", status.candidates.size() + status.aside.size() + status.absent.size()},
               {"paused", status.pause.has_value()},
               {"remembers", !status.history.empty()},
@@ -161,8 +157,7 @@ Json permits_json(const KeyCache& cached, const std::string& name, const Semapho
 Json semaphore_json(const Model& model, const std::string& name, const SemaphoreState& state,
                     std::size_t rows) {
   const Action set_limit{Action::Kind::set_limit, name};
-  Json out = {{"may", may_do(model, set_limit)},
-              {"seen", seen_json(seen_in(model.cache.keys(), set_limit))},
+  Json out = {{"seen", seen_json(seen_in(model.cache.keys(), set_limit))},
               {"limit", state.limit.total.text()},
               {"limit_text", state.limit.text()},
               {"capacity", state.limit.total_weight()},
@@ -204,42 +199,14 @@ Json job_json(const JobRecord& job) {
   return out;
 }
 
-Json task_queue_json(const Model& model, const std::string& name, const TaskQueueRecord& queue,
-                     std::size_t rows) {
-  const auto task_json = [](const TaskInfo& task) {
-    Json one = process_json(task.worker);
-    one["id"] = label_text(task.id);
-    one["attempts"] = task.attempts;
-    one["reason"] = label_text(task.reason);
-    one["abandoned"] = task.is_abandoned;
-    one["due_ms"] = task.due_ms;
-    return one;
-  };
-  const TaskQueueStatus& status = queue.status;
-  Json out = {{"waiting", queue.waiting()}, {"running", status.running}, {"failed", status.failed},
-              {"workers", status.workers},  {"limit", status.limit},     {"paused", status.paused}};
-  out["finished"] = status.finished ? Json(*status.finished) : Json();
-  out["failed_earlier"] = queue.failed_earlier ? Json(*queue.failed_earlier) : Json();
-  out["retrying"] = status.retrying;
-  out["may"] = may_do(model, {Action::Kind::retry_task, name});
-  out["retrying_tasks"] = first_of(queue.retrying, rows, task_json);
-  out["running_tasks"] = first_of(queue.running, rows, task_json);
-  out["failed_tasks"] = first_of(queue.failed, rows, [&](const TaskInfo& task) {
-    Json one = task_json(task);
-    one["seen"] = seen_json({queue.failed_at.at(task.id)});
-    return one;
-  });
-  return out;
-}
-
 Json item_json(const Model& model, Section section, const Items::value_type& item,
                std::size_t rows) {
   const auto& [name, found] = item;
   switch (section) {
     case Section::locks:
-      return lock_json(model, name, found.as<LockRecord>(), rows);
+      return lock_json(found.as<LockRecord>(), rows);
     case Section::elections:
-      return election_json(model, name, found.as<ElectionRecord>(), rows);
+      return election_json(found.as<ElectionRecord>(), rows);
     case Section::semaphores:
       return semaphore_json(model, name, found.as<SemaphoreState>(), rows);
     case Section::rollouts:
@@ -247,7 +214,7 @@ Json item_json(const Model& model, Section section, const Items::value_type& ite
     case Section::jobs:
       return job_json(found.as<JobRecord>());
     case Section::queues:
-      return task_queue_json(model, name, found.as<TaskQueueRecord>(), rows);
+      return task_queue_json(found.as<TaskQueueRecord>(), rows);
     case Section::services:
       return service_summary(found.as<ServiceRecord>());
     default:  // a recipe that has no page of its own
@@ -278,12 +245,14 @@ Json list_page(const Model& model, const PageQuery& query) {
   }
   std::ranges::stable_partition(chosen,
                                 [&](const auto* one) { return with_problem.contains(one->first); });
+  const auto may_change = std::bind_front(&Rights::may_change, &model.rights);
   const std::size_t rows = query.name.empty() ? kRowsInList : query.limit;
   Json out = {{"all", items.size()}, {"total", chosen.size()}, {"findings", std::move(unreadable)}};
   if (section == Section::services) out["absent"] = absent_instances(model, query);
   out["items"] = first_of(chosen, query.limit, [&](const Items::value_type* item) {
     Json one = item_json(model, section, *item, rows);
     one["name"] = page_text(item->first);
+    one["may"] = std::ranges::all_of(recipe_of(section).prefixes_of(item->first), may_change);
     one["findings"] = findings_json(model, section, item->first);
     return one;
   });
@@ -386,6 +355,32 @@ bool may_do(const Model& model, const Action& action) {
   return std::ranges::all_of(prefixes_of(action), [&model](const std::string& prefix) {
     return model.rights.may_change(prefix);
   });
+}
+
+Json task_queue_json(const TaskQueueRecord& queue, std::size_t rows) {
+  const auto task_json = [](const TaskInfo& task) {
+    Json one = process_json(task.worker);
+    one["id"] = page_text(task.id);
+    one["attempts"] = task.attempts;
+    one["reason"] = label_text(task.reason);
+    one["abandoned"] = task.is_abandoned;
+    one["due_ms"] = task.due_ms;
+    return one;
+  };
+  const TaskQueueStatus& status = queue.status;
+  Json out = {{"waiting", queue.waiting()}, {"running", status.running}, {"failed", status.failed},
+              {"workers", status.workers},  {"limit", status.limit},     {"paused", status.paused}};
+  out["finished"] = status.finished ? Json(*status.finished) : Json();
+  out["failed_earlier"] = queue.failed_earlier ? Json(*queue.failed_earlier) : Json();
+  out["retrying"] = status.retrying;
+  out["retrying_tasks"] = first_of(queue.retrying, rows, task_json);
+  out["running_tasks"] = first_of(queue.running, rows, task_json);
+  out["failed_tasks"] = first_of(queue.failed, rows, [&](const TaskInfo& task) {
+    Json one = task_json(task);
+    one["seen"] = seen_json({queue.failed_at.at(task.id)});
+    return one;
+  });
+  return out;
 }
 
 Json findings_json(const Model& model, Section section, const std::string& name) {

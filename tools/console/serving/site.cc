@@ -149,15 +149,19 @@ Result<void> check_browsable(Viewer& viewer, const std::string& key, const std::
 
 // The pages leave this out, because they are read again every few seconds for all queues.
 http::Response task_error_answer(Viewer& viewer, const std::string& name, const std::string& id,
-                                 const std::stop_token& stop) {
+                                 std::uint16_t limit, const std::stop_token& stop) {
   const tasks::Keys keys(name);
   for (const std::string& key : {keys.task(id), keys.output(id)}) {
     if (auto may = check_browsable(viewer, key, stop); !may) return error_answer(may.error());
   }
-  const Result<TaskDetails> task = TaskQueue(viewer.client, name).details(id);
-  if (!task) return error_answer(task.error());
-  return answer_of(200,
-                   {{"reason", page_text(task->info.reason)}, {"output", page_text(task->output)}});
+  const auto task = id.empty() ? TaskDetails() : TaskQueue(viewer.client, name).details(id);
+  if (!task && (limit == 0 || task.error().code != Errc::not_found))
+    return error_answer(task.error());
+  const auto queue = limit > 0 ? read_task_queue(viewer.client, name, limit) : TaskQueueRecord();
+  if (!queue) return error_answer(queue.error());
+  return answer_of(200, {{"reason", task ? page_text(task->info.reason) : ""},
+                         {"output", task ? page_text(task->output) : ""},
+                         {"queue", limit > 0 ? task_queue_json(*queue, limit) : Json()}});
 }
 
 // The visitor must see the problem or its item, so the console acts only within its prefixes.
@@ -188,7 +192,7 @@ Result<void> change_silence(Viewer& viewer, const Action& action) {
   return added ? Result<void>() : added.error();
 }
 
-Result<void> act_as(Viewer& viewer, const Scope& scope, const Action& action,
+Result<void> act_as(Viewer& viewer, const Scope& scope, const Action& action, std::string& warning,
                     const std::stop_token& stop) {
   if (Result<void> open = check_still_open(viewer, stop); !open) return open;
   viewer.informer.wait_for_first_read(stop);
@@ -196,21 +200,24 @@ Result<void> act_as(Viewer& viewer, const Scope& scope, const Action& action,
   for (const std::string& prefix : prefixes_of(action)) {
     if (!covers(scope.ranges(), KeyRange::of_prefix(prefix))) return not_shown();
   }
+  const auto target =
+      action.is_about_host() ? find_target(viewer.client, action.name) : HostTarget();
+  if (!target) return target.error();
   const auto host_guard =
-      viewer.informer.with_model([&action](const Model& model) -> Result<std::vector<Compare>> {
+      viewer.informer.with_model([&](const Model& model) -> Result<std::vector<Compare>> {
         if (const auto& error = model.error())
           return Error{Errc::unavailable, error->message, error->reason};
         const KeyCache& keys = model.cache.keys();
         // Any key with a lease would pass for a lock's, so only cached keys are accepted.
         if (!action.key.empty() && !keys.values.contains(action.key)) return changed_meanwhile();
         if (!action.is_about_host()) return std::vector<Compare>();
-        const auto instances = instances_on(model.cache.state(), action.name);
+        const auto instances = instances_on(model.cache.state(), *target);
         if (seen_of_host(keys, instances) != action.seen) return changed_meanwhile();
         return guard_of_host(keys, instances);
       });
   if (!host_guard) return host_guard.error();
-  return action.is_about_host() ? carry_out_on_host(viewer.client, action, *host_guard)
-                                : carry_out(viewer.client, action, stop);
+  return action.is_about_host() ? carry_out_on_host(viewer.client, action, *target, *host_guard)
+                                : carry_out(viewer.client, action, warning, stop);
 }
 
 // There can be any number of locks, so these metrics have no series for each.
@@ -288,7 +295,7 @@ void add_recipe_metrics(MetricsText& text, const Model& model) {
 //   GET  /, /assets/FILE       the page
 //   GET  /api/page?view=…      its data; with &after=TAG once they differ, or 204 after 5 s
 //   GET  /api/key?key=…        a key's versions
-//   GET  /api/task?name=…&id=… the reason and the output of a task's last failure
+//   GET  /api/task?name=…&id=… a task's last failure; with &limit=N, also N of the queue's tasks
 //   POST /api/command          the command for an action, and a warning
 //   POST /api/act, /api/login, /api/logout
 //   GET  /metrics, /health
@@ -532,7 +539,8 @@ class Site {
         viewer, reply,
         [name = bytes_of_page_text(request.parameter("name").value_or("")),
          id = bytes_of_page_text(request.parameter("id").value_or("")),
-         stop = stop_.get_token()](Viewer& as) { return task_error_answer(as, name, id, stop); });
+         limit = leading_integer<std::uint16_t>(request.parameter("limit").value_or("0")),
+         this](Viewer& as) { return task_error_answer(as, name, id, limit, stop_.get_token()); });
   }
 
   void serve_login(const http::Request& request, const http::Reply& reply) {
@@ -561,9 +569,10 @@ class Site {
     const std::string refusal = action_refusal(options_.access, viewer != anonymous_);
     if (!refusal.empty()) return send_protected(reply, http::text_response(403, refusal));
     answer_later(viewer, reply, [this, action = *action, command](Viewer& as) {
-      const Result<void> done = act_as(as, options_.source.scope, action, stop_.get_token());
+      std::string warning;
+      const auto done = act_as(as, options_.source.scope, action, warning, stop_.get_token());
       options_.log(command + (done ? ": done" : ": " + done.error().message));
-      return done ? answer_of(200, Json::object()) : error_answer(done.error());
+      return done ? answer_of(200, {{"warning", page_text(warning)}}) : error_answer(done.error());
     });
   }
 
