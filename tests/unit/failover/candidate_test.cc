@@ -93,6 +93,18 @@ TEST_F(CandidateTest, TheSuccessorWaitsUntilTheLeadersFunctionHasReturned) {
   }
 }
 
+TEST_F(CandidateTest, ItsTermSaysWhyItRefusesCommitAndRelease) {
+  std::promise<Error> refusal;
+  const auto lead = [&](const Leadership& term, const std::stop_token& over) -> Result<void> {
+    refusal.set_value(term.txn().commit_and_release().error());
+    sleep_for(std::chrono::hours(1), over);
+    return {};
+  };
+  const Candidate a = stand("a", {.while_leading = lead});
+  EXPECT_TRUE(refusal.get_future().get().message.contains("not for a Candidate's term"));
+  EXPECT_TRUE(a.leads());
+}
+
 TEST_F(CandidateTest, ItCampaignsAgainAfterAReturnAnErrorAndAnException) {
   std::vector<Fence> fences;
   std::vector<std::string> troubles;
