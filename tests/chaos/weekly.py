@@ -5,7 +5,7 @@ import functools
 import itertools
 import random
 
-from . import poor_network, quiet_damage
+from . import backends, poor_network, quiet_damage
 from .checks import PATIENCE_S
 from .drills import COPIES
 from .events import EVENTS
@@ -27,7 +27,7 @@ DRILL_SEEDS = {
     # Under --copies, a stale replica could not lead anyway.
     28: ({"database": "redis", "servers": "three", **COPIES, "replication": "asynchronous", "lag": "limited"},
          "restart_before_first_replica expire_backlog return_beside_stale_replica"),
-    29: ({"database": "redis", "servers": "two"}, "reboot_one_of_two go_alone_and_crash"),
+    29: ({"database": "redis", "servers": "two"}, f"reboot_one_of_two go_alone_and_crash {backends.DRILLS}"),
     30: ({"database": "postgresql", "servers": "two", "start": "adopted"}, "reboot_one_of_two go_alone_and_crash step_down_beside_slow_replay"),
     42: ({"database": "postgresql", "archive": "on", **quiet_damage.NEEDS},
          f"{quiet_damage.OF_BOTH_DATABASES} forget_line_for_replication break_archive break_restore_command"),
