@@ -1,5 +1,6 @@
 #include "conclave/console/acting/carry_out.h"
 
+#include <array>
 #include <map>
 #include <memory>
 #include <utility>
@@ -167,10 +168,14 @@ Result<void> call_recipe(Store& store, const Action& action, std::string& warnin
                          const std::stop_token& stop) {
   using Kind = Action::Kind;
   const std::string& name = action.name;
-  const auto order = [&](RolloutOrder::Kind kind) {
+  if (action.kind >= Kind::pause && action.kind <= Kind::retire) {
+    using enum RolloutOrder::Kind;
+    constexpr std::array kOrders{pause,  abort, resume, forgive, hold,  // as in Action::Kind
+                                 unhold, skip,  retry,  release, retire};
+    const auto kind = kOrders.at(std::to_underlying(action.kind) - std::to_underlying(Kind::pause));
     const std::string host = action.kind >= Kind::hold ? action.target : "";
     return Rollout(store, name).order({.kind = kind, .host = host, .reason = action.reason});
-  };
+  }
   const InstanceOverride draining{.status = InstanceStatus::draining, .reason = action.reason};
   const HandOverOptions hand_over{.stop = stop,
                                   .deadline = store.executor().now() + kHandOverTimeout,
@@ -192,26 +197,6 @@ Result<void> call_recipe(Store& store, const Action& action, std::string& warnin
       return Semaphore::unfreeze(store, name);
     case Kind::retry_task:
       return TaskQueue(store, name).retry(action.target);
-    case Kind::pause:
-      return order(RolloutOrder::Kind::pause);
-    case Kind::abort:
-      return order(RolloutOrder::Kind::abort);
-    case Kind::resume:
-      return order(RolloutOrder::Kind::resume);
-    case Kind::forgive:
-      return order(RolloutOrder::Kind::forgive);
-    case Kind::hold:
-      return order(RolloutOrder::Kind::hold);
-    case Kind::unhold:
-      return order(RolloutOrder::Kind::unhold);
-    case Kind::skip:
-      return order(RolloutOrder::Kind::skip);
-    case Kind::retry:
-      return order(RolloutOrder::Kind::retry);
-    case Kind::release_host:
-      return order(RolloutOrder::Kind::release);
-    case Kind::retire:
-      return order(RolloutOrder::Kind::retire);
     case Kind::drain:
       return without_value(Registry::decide(store, name, action.target, draining));
     case Kind::set_weight:

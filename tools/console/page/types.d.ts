@@ -45,7 +45,7 @@ interface Permit extends Process {
 }
 interface Semaphore extends Item {
   may: boolean; seen: string; limit: string; limit_text: string; capacity: number; used: number;
-  frozen: boolean; holding: number; count: number; holders: Permit[];
+  frozen: boolean; count: number; holders: Permit[];
   queue: (Process & { position: number; zone: string; weight: number })[];
   unfinished: (Process & { id: string; reason: string; paused: boolean; seen: string })[];
 }

@@ -163,7 +163,6 @@ Json semaphore_json(const Model& model, const std::string& name, const Semaphore
               {"capacity", state.limit.total_weight()},
               {"used", state.used()},
               {"frozen", state.frozen},
-              {"holding", state.holders.size()},
               {"count", state.holders.size() + state.queue.size() + state.unfinished.size()}};
   out["holders"] = permits_json(model.cache.keys(), name, state, rows);
   out["queue"] = first_of(state.queue, rows, [](const PermitWaiter& waiter) {

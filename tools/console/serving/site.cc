@@ -359,8 +359,7 @@ class Site {
     }
     const ViewerPointer viewer = viewer_of(token_in(request), is_stranger);
     if (!viewer) return send_protected(reply, login_request());
-    if (file == "key") return serve_key(viewer, request, reply);
-    if (file == "task") return serve_task(viewer, request, reply);
+    if (request.method == "GET") return serve_details(viewer, request, reply);
     serve_action(viewer, request, reply, /*only_shows=*/file == "command");
   }
 
@@ -518,29 +517,22 @@ class Site {
     }
   }
 
-  void serve_key(const ViewerPointer& viewer, const http::Request& request,
-                 const http::Reply& reply) {
-    const auto revision =
-        leading_integer<std::int64_t>(request.parameter("revision").value_or("0"));
-    answer_later(viewer, reply,
-                 [key = bytes_of_page_text(request.parameter("key").value_or("")), revision,
-                  stop = stop_.get_token()](Viewer& as) {
-                   if (auto may = check_browsable(as, key, stop); !may)
-                     return error_answer(may.error());
-                   Result<std::string> json = key_versions(as.client, key, revision, stop);
-                   if (!json) return error_answer(json.error());
-                   return http::json_response(200, http::Body::of(*std::move(json)));
-                 });
-  }
-
-  void serve_task(const ViewerPointer& viewer, const http::Request& request,
-                  const http::Reply& reply) {
-    answer_later(
-        viewer, reply,
-        [name = bytes_of_page_text(request.parameter("name").value_or("")),
-         id = bytes_of_page_text(request.parameter("id").value_or("")),
-         limit = leading_integer<std::uint16_t>(request.parameter("limit").value_or("0")),
-         this](Viewer& as) { return task_error_answer(as, name, id, limit, stop_.get_token()); });
+  // Serves what the pages leave out: a key's versions, or a queue's tasks.
+  void serve_details(const ViewerPointer& viewer, const http::Request& request,
+                     const http::Reply& reply) {
+    answer_later(viewer, reply, [request, stop = stop_.get_token()](Viewer& as) {
+      const auto text = [&request](const char* name) {
+        return bytes_of_page_text(request.parameter(name).value_or(""));
+      };
+      const auto limit = leading_integer<std::uint16_t>(text("limit"));
+      if (request.path.ends_with("/task"))
+        return task_error_answer(as, text("name"), text("id"), limit, stop);
+      if (auto may = check_browsable(as, text("key"), stop); !may) return error_answer(may.error());
+      const auto revision = leading_integer<std::int64_t>(text("revision"));
+      Result<std::string> json = key_versions(as.client, text("key"), revision, stop);
+      if (!json) return error_answer(json.error());
+      return http::json_response(200, http::Body::of(*std::move(json)));
+    });
   }
 
   void serve_login(const http::Request& request, const http::Reply& reply) {
