@@ -4,6 +4,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
+#include "conclave/base/os/host_identity.h"
 #include "conclave/base/text/format.h"
 #include "conclave/registry/entries.h"
 #include "conclave/rollout/plan/windows.h"

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/base/os/host_identity.h"
 #include "conclave/base/text/format.h"
 
 namespace conclave::rollout {

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "conclave/base/os/host_identity.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/registry/host_match.h"
 

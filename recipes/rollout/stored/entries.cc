@@ -28,33 +28,6 @@ constexpr std::int64_t kPlanFormat = 2;
 // The host list is written in one transaction, in which etcd allows 128 operations by default.
 constexpr std::uint32_t kListParts = 64;
 
-// Whether this is the checksum of an /etc/machine-id that is absent, empty or not yet filled in.
-bool is_blank_machine_id(std::string_view checksum) {
-  const auto crc = leading_integer<std::uint32_t>(checksum, 16);
-  return crc == crc32c("") || crc == crc32c("\n") || crc == crc32c("uninitialized\n");
-}
-
-// Returns the part of a machine's name that stays the same until its operating system is
-// reinstalled. In a name of the form HOST-CRC-NUMBER, that is CRC, the checksum of /etc/machine-id.
-// If that file is blank, NUMBER is included, which identifies the state directory. A name of any
-// other form is returned whole.
-std::string_view installation_of(std::string_view machine) {
-  constexpr std::size_t kShortestIdentity = 16;
-  const std::size_t last = machine.rfind('-');
-  if (last == std::string_view::npos || last == 0) return machine;
-  const std::size_t before = machine.rfind('-', last - 1);
-  if (before == std::string_view::npos) return machine;
-  const std::string_view identity = machine.substr(before);
-  const bool is_hexadecimal =
-      identity.find_first_not_of("-0123456789abcdef") == std::string_view::npos;
-  // A caller may name its machine by a UUID, which ends in groups of 4 and 12 hexadecimal digits.
-  // Those groups are no checksum, and two machines can share them. So only the whole UUID counts.
-  const bool is_uuid = last - before == 5 && machine.size() - last == 13;
-  if (!is_hexadecimal || identity.size() < kShortestIdentity || is_uuid) return machine;
-  const std::string_view checksum = machine.substr(before + 1, last - before - 1);
-  return is_blank_machine_id(checksum) ? identity : checksum;
-}
-
 Fields of_round(std::int64_t round) {
   Fields fields;
   fields.set("round", round);
@@ -299,10 +272,6 @@ Record Record::decode(std::string_view value, std::int64_t round) {
     if (fields.text("state") == name_of(state)) record.state = state;
   }
   return record;
-}
-
-bool is_same_machine(std::string_view one, std::string_view other) {
-  return installation_of(one) == installation_of(other);
 }
 
 void Waiter::describe(FieldCodec& codec) {

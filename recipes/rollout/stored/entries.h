@@ -233,9 +233,6 @@ struct Record {
   static Record decode(std::string_view value, std::int64_t round);
 };
 
-// Whether two values of RolloutRequest::machine identify the same operating system installation.
-bool is_same_machine(std::string_view one, std::string_view other);
-
 // Describes a waiting host. This is the value of its key in a queue, or below Keys::notes.
 struct Waiter {
   std::string id{};

@@ -9,6 +9,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/os/host_identity.h"
 #include "conclave/rollout/orders/plan_change.h"
 #include "conclave/rollout/plan/time_zones.h"
 #include "conclave/rollout/plan/windows.h"
@@ -443,19 +444,18 @@ TEST_F(RolloutTest, TheStatusNamesTheHostsThatNoObstacleConcerns) {
 }
 
 TEST(RolloutMachines, GoByTheMachineIdOrElseByTheStateDirectory) {
-  using rollout::is_same_machine;
+  using is_same_machine;
   EXPECT_TRUE(is_same_machine("db-9a3f01c2-0123456789abcdee", "db-9a3f01c2-0123456789abcdef"));
   EXPECT_FALSE(is_same_machine("db-9a3f01c3-0123456789abcdef", "db-9a3f01c2-0123456789abcdef"));
   EXPECT_FALSE(is_same_machine("db-0-0123456789abcdee", "db-0-0123456789abcdef"));
 }
 
 TEST(RolloutMachines, StayTheSameWhenTheHostIsRenamed) {
-  EXPECT_TRUE(
-      rollout::is_same_machine("web-1-9a3f01c2-0123456789abcdef", "db-9a3f01c2-0123456789abcdef"));
-  EXPECT_TRUE(rollout::is_same_machine("web-1-0-0123456789abcdef", "db-0-0123456789abcdef"));
-  EXPECT_FALSE(rollout::is_same_machine("east-1-a", "west-1-a"));
-  EXPECT_FALSE(rollout::is_same_machine("00000001-0000-1000-8000-0123456789ab",
-                                        "00000002-0000-1000-8000-0123456789ab"));
+  EXPECT_TRUE(is_same_machine("web-1-9a3f01c2-0123456789abcdef", "db-9a3f01c2-0123456789abcdef"));
+  EXPECT_TRUE(is_same_machine("web-1-0-0123456789abcdef", "db-0-0123456789abcdef"));
+  EXPECT_FALSE(is_same_machine("east-1-a", "west-1-a"));
+  EXPECT_FALSE(is_same_machine("00000001-0000-1000-8000-0123456789ab",
+                               "00000002-0000-1000-8000-0123456789ab"));
 }
 
 TEST_F(RolloutTest, TheNextWaveWaitsForTheRechecks) {
