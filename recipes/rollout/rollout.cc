@@ -214,7 +214,7 @@ Result<rollout::GroupSurvey> survey_other_plans(Store& store, const std::string&
     const Keys keys(other);
     const Result<GetResult> read = session::read(store, {keys.shared, prefix_end(keys.shared)});
     if (!read && read.error().code != Errc::permission_denied) return read.error();
-    if (read) rollout::add_other_plan(keys, read->kvs, "", survey);
+    if (read) rollout::add_other_plan(keys, read->kvs, RolloutRequest{}, survey);
   }
   return survey;
 }

@@ -116,8 +116,9 @@ Result<void> skip_host(const Snapshot& snapshot, const RolloutOrder& order, Chan
 
 Result<void> retire_host(const Keys& keys, const Snapshot& snapshot, RolloutOrder order,
                          Change& change) {
-  for (const std::string& prefix : {keys.holds, keys.notes, keys.warnings, keys.reports,
-                                    keys.postponements, keys.successes, keys.check_ins}) {
+  for (const std::string& prefix :
+       {keys.holds, keys.notes, keys.warnings, keys.reports, keys.postponements, keys.successes,
+        keys.check_ins, keys.unrepaired}) {
     change.erase(Keys::of(prefix, snapshot.id));
   }
   order.reason = std::string(kRetiredReason) + (order.reason.empty() ? "" : ": ") + order.reason;

@@ -183,15 +183,6 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
                                              const GroupSurvey& survey, std::int64_t now_ms,
                                              std::string* short_group) {
   const RolloutPlan& plan = snapshot.plan.value().terms;
-  // A reboot could leave a half-upgraded machine unable to start, and would repair nothing.
-  if (plan.is_standing() && survey.reboots()) {
-    for (const Drain& drain : survey.left_drains()) {
-      if (std::ranges::count(survey.other_plans, drain.rollout) == 0) continue;
-      return RolloutRefusal{RolloutReason::group_busy,
-                            "this host is not rebooted while it is left drained by the rollout " +
-                                drain.rollout + "; repair it there first"};
-    }
-  }
   if (auto busy = machine_obstacle(snapshot, survey, now_ms)) return busy;
   if (plan.ignore_groups) return std::nullopt;
   std::vector<Holder> permits = snapshot.holders;

@@ -67,6 +67,9 @@ struct GroupSurvey {
   std::vector<OtherRun> own_runs{};
   std::string reboot_mode{};               // See Holder::reboot_mode.
   std::vector<std::string> other_plans{};  // The names of the other rollouts that exist.
+  std::vector<std::string> aborted_plans{};
+  // The permits under which upgrades of the machine have failed there; see Keys::unrepaired.
+  std::vector<Holder> failed_upgrades{};
   // When the host's upgrade script last postponed the upgrade after the host had been drained.
   std::int64_t not_now_ms = 0;
   std::vector<std::string> warnings{};  // To be shown if the host is admitted.

@@ -15,11 +15,6 @@ namespace {
 constexpr std::size_t kMostGuardedRollouts = 96;
 constexpr std::int64_t kLongCheckMs = 600'000;
 
-// FleetLock and releases up to 0.7 do not say whether they reboot. Their standing plans mostly do.
-bool may_reboot(const Holder& permit) {
-  return permit.reboot_mode.empty() ? permit.version.empty() : permit.reboot_mode != kNeverReboots;
-}
-
 // A check that fails is normal for a while after a boot. But if an operator has given the waiting
 // plan a command since the check began, that may be the answer to the failure.
 bool needs_repair(const OtherRun& run, const Snapshot& snapshot, std::int64_t now_ms) {
@@ -31,27 +26,46 @@ bool needs_repair(const OtherRun& run, const Snapshot& snapshot, std::int64_t no
 bool must_wait_for(const OtherRun& run, const Snapshot& snapshot, bool reboots,
                    std::int64_t now_ms) {
   const Holder& permit = run.permit;
-  if (!reboots && !may_reboot(permit)) return false;
-  const bool is_upgrade =
-      !permit.version.empty() || !may_reboot(permit) || permit.reboot_mode == kRebootsIfNeeded;
+  if (!reboots && !permit.may_reboot()) return false;
   // A routine reboot repairs nothing, but an upgrade's command may have left the reboot to it.
-  if (reboots && is_upgrade && snapshot.plan.value().terms.is_standing()) {
+  if (reboots && permit.is_upgrade() && snapshot.plan.value().terms.is_standing()) {
     return permit.reboot_mode == kRebootsIfNeeded || run.phase.kind != kRebootingActivity;
   }
   // The command of an overdue upgrade may still be installing.
-  if (is_upgrade && run.phase.kind == kWorkingActivity && permit.failure.empty()) return true;
+  if (permit.is_upgrade() && run.phase.kind == kWorkingActivity && permit.failure.empty())
+    return true;
   return !needs_repair(run, snapshot, now_ms);
+}
+
+// A reboot could leave a half-upgraded machine unable to start. Returns why the host must not risk
+// that, or "". Only an upgrade that an operator has ordered since the failure may be the repair.
+std::string damage_of(const Snapshot& snapshot, const GroupSurvey& survey) {
+  if (!survey.reboots()) return "";
+  const bool is_standing = snapshot.plan.value().terms.is_standing();
+  // Release 0.11 leaves no other trace of a failure than its drains.
+  for (const Drain& drain : survey.left_drains()) {
+    if (is_standing && std::ranges::contains(survey.other_plans, drain.rollout) &&
+        !std::ranges::contains(survey.aborted_plans, drain.rollout))
+      return "it is left drained by the rollout " + drain.rollout;
+  }
+  for (const Holder& failed : survey.failed_upgrades) {
+    const bool may_repair = !is_standing && snapshot.plan_revision > failed.mod_revision &&
+                            (snapshot.round() > failed.round || snapshot.record.begun);
+    if (!may_repair && !std::ranges::contains(survey.aborted_plans, failed.rollout))
+      return "its upgrade has failed in the rollout " + failed.rollout;
+  }
+  return "";
 }
 
 }  // namespace
 
-void add_other_plan(const Keys& keys, const std::vector<KeyValue>& kvs, const std::string& id,
-                    GroupSurvey& survey) {
+void add_other_plan(const Keys& keys, const std::vector<KeyValue>& kvs,
+                    const RolloutRequest& request, GroupSurvey& survey) {
   if (kvs.empty()) return;
   Compare no_admission = modified_at(keys.tally, 0);
-  Compare no_own_admission = modified_at(Keys::of(keys.holders, id), 0);
+  Compare no_own_admission = modified_at(Keys::of(keys.holders, request.id), 0);
   bool is_standing = false;
-  std::set<std::string> timers;
+  std::set<std::string> timers, at_work;
   for (const KeyValue& kv : kvs) {
     if (kv.key.starts_with(keys.timers)) timers.insert(kv.key);
   }
@@ -60,12 +74,22 @@ void add_other_plan(const Keys& keys, const std::vector<KeyValue>& kvs, const st
     if (kv.key == no_own_admission.key) no_own_admission.number = kv.mod_revision;
     if (kv.key == keys.plan) {
       survey.other_plans.push_back(keys.name);
-      is_standing = StoredPlan::decode(kv.value).value_or(StoredPlan{}).terms.is_standing();
+      const StoredPlan plan = StoredPlan::decode(kv.value).value_or(StoredPlan{});
+      is_standing = plan.terms.is_standing();
+      if (plan.aborted) survey.aborted_plans.push_back(keys.name);
     } else if (kv.key.starts_with(keys.holders)) {
       Holder& permit = survey.other_permits.emplace_back(
           Holder::decode(Keys::id_in(keys.holders, kv.key), kv.value, kv.mod_revision));
       permit.rollout = keys.name;
       permit.timer_running = timers.contains(permit.timer);
+      if (permit.failure.empty()) at_work.insert(permit.id);
+    } else if (kv.key.starts_with(keys.unrepaired)) {
+      Holder failed =
+          Holder::decode(Keys::id_in(keys.unrepaired, kv.key), kv.value, kv.mod_revision);
+      failed.rollout = keys.name;
+      // The next attempt may need a reboot by another plan.
+      if (!at_work.contains(failed.id) && is_for_same_machine(failed, request))
+        survey.failed_upgrades.push_back(std::move(failed));
     }
   }
   if (survey.guards.size() >= kMostGuardedRollouts) return;
@@ -102,16 +126,19 @@ std::optional<RolloutRefusal> machine_obstacle(const Snapshot& snapshot, const G
                                              needed_right("read", roots::kRollouts)
                                        : "the rollout " + run.permit.rollout;
     if (run.permit.is_counted()) text += "; repair it there first";
-    if (!may_reboot(run.permit) && run.phase.kind == kCheckingActivity)
+    if (!run.permit.may_reboot() && run.phase.kind == kCheckingActivity)
       text += "; if its check needs a reboot, give that run --reboot-if-needed";
     return RolloutRefusal{RolloutReason::group_busy, std::move(text)};
   }
-  return std::nullopt;
+  const std::string damage = damage_of(snapshot, survey);
+  if (damage.empty()) return std::nullopt;
+  return RolloutRefusal{RolloutReason::group_busy,
+                        "this host is not rebooted while " + damage + "; repair it there first"};
 }
 
 bool is_rebooting(const GroupSurvey& survey, std::int64_t now_ms) {
   return std::ranges::any_of(survey.own_runs, [now_ms](const OtherRun& run) {
-    return may_reboot(run.permit) && !needs_repair(run, Snapshot{}, now_ms);
+    return run.permit.may_reboot() && !needs_repair(run, Snapshot{}, now_ms);
   });
 }
 

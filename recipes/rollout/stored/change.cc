@@ -117,7 +117,7 @@ void Change::pass_canary(const std::string& id) {
 void Change::count_begun(Holder& holder) {
   rewrites_tally_ = true;
   if (holder.serial > snapshot_.latest_serial) {
-    put(Keys::of(keys_.serials, holder.id), "serial=" + std::to_string(holder.serial) + "\n");
+    put(Keys::of(keys_.serials, holder.id), holder.encode());
   }
   if (!is_current(holder)) return;
   holder.fresh = !snapshot_.record.begun;
@@ -246,6 +246,15 @@ void Change::record(const Holder& holder, HostState state, const std::string& re
   }
 }
 
+// Tells other plans whether the machine may be half upgraded; see rules/other_plans.h.
+void Change::note_damage(Holder holder, HostState state) {
+  if (!holder.is_upgrade()) return;
+  const std::string key = Keys::of(keys_.unrepaired, holder.id);
+  holder.output.clear();
+  if (state == HostState::failed) put(key, holder.encode());
+  if (state == HostState::done) erase(key);
+}
+
 void Change::free_permit(const Holder& holder, HostState state, const std::string& reason) {
   const std::string key = Keys::of(keys_.holders, holder.id);
   txn_.compares.push_back(modified_at(key, holder.mod_revision));
@@ -255,6 +264,7 @@ void Change::free_permit(const Holder& holder, HostState state, const std::strin
     txn_.success.emplace_back(
         Delete{.key = Keys::of(keys_.deadline_timers, holder.id), .prev_kv = true});
   }
+  note_damage(holder, state);
   if (!is_current(holder)) return;
   if (state != HostState::done && holder.first_wave && tally_.first > 0) --tally_.first;
   record(holder, state, reason);
@@ -272,6 +282,7 @@ void Change::finish(const Holder& holder, const RolloutResult& result) {
   failed.output = result.output;
   if (result.kind == ResultKind::broken) {
     failed.failure = reason;
+    note_damage(failed, HostState::failed);
     return write(failed);
   }
   if (!holder.machine.empty()) {
@@ -350,7 +361,10 @@ void Change::end_recheck(const std::string& failure) {
   Record record = snapshot_.record;
   record.state = HostState::failed;
   record.reason = "its recheck has failed: " + failure;
-  count_failure(as_permit(*owed), record.reason);
+  Holder permit = as_permit(*owed);
+  permit.machine = record.machine;
+  count_failure(permit, record.reason);
+  note_damage(permit, HostState::failed);
   announce({"failure", snapshot_.id, version, record.reason});
   reopen(record);
 }
@@ -393,6 +407,7 @@ void Change::record_late(const Holder& holder, const RolloutResult& result) {
   if (!good) count_failure(late, result.reason);
   late.first_wave = late.first_wave && good;
   count_begun(late);
+  note_damage(late, good ? HostState::done : HostState::failed);
   record(late, good ? HostState::done : HostState::failed, result.reason);
   if (good) announce({"success", holder.id, holder.version, ""});
 }

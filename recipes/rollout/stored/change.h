@@ -77,6 +77,7 @@ class Change {
   void count_failure(const Holder& holder, const std::string& why);
   // Returns the permit under which a host's second health check counts as a failure.
   Holder as_permit(const Holder& owed_recheck) const;
+  void note_damage(Holder holder, RolloutHost::State state);
   void count_begun(Holder& holder);
   void record(const Holder& holder, RolloutHost::State state, const std::string& reason);
 

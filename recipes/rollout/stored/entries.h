@@ -42,7 +42,9 @@ struct Keys {
   // A host writes this key to pause the rollout when it detects a restore from a backup.
   std::string restored = shared + "restored";
   std::string holders = shared + "h/";  // One permit for each host id.
-  std::string timers = shared + "t/";   // Leased keys that act as timers by expiring.
+  // The permit of each upgrade that has failed, until its host succeeds. A new version keeps it.
+  std::string unrepaired = shared + "u/";
+  std::string timers = shared + "t/";  // Leased keys that act as timers by expiring.
   std::string deadline_timers = timers + "h/";
   std::string soak_timer = timers + "soak";
   // Hosts must report their second health check before this timer expires.
@@ -53,7 +55,7 @@ struct Keys {
   std::string records = root + "r/";  // The result of each host.
   // One key for each host that has upgraded but still has to pass its second health check.
   std::string rechecks = root + "k/";
-  // The serial number of each host's latest permit. Starting a new version keeps these keys.
+  // Each host's latest pinned permit, for its serial number and its names. A new version keeps it.
   std::string serials = root + "m/";
   // Keys that let Rollout::status() show hosts that have requested a permit but are in no queue.
   std::string notes = root + "n/";
@@ -201,6 +203,13 @@ struct Holder {
   static constexpr std::string_view kSkippedSuffix = "-skipped";
   bool is_skipped() const { return token.ends_with(kSkippedSuffix); }
   bool is_counted() const { return overdue || !failure.empty(); }
+  // FleetLock and releases up to 0.7 do not say whether they reboot. Their standing plans mostly do.
+  bool may_reboot() const {
+    return reboot_mode.empty() ? version.empty() : reboot_mode != kNeverReboots;
+  }
+  bool is_upgrade() const {
+    return !version.empty() || !may_reboot() || reboot_mode == kRebootsIfNeeded;
+  }
   // Whether the deadline has passed. `now_ms` matters only for permits written by release 0.2.0,
   // which have no timer in the store.
   bool is_late(std::int64_t now_ms) const;
