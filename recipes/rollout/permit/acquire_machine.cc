@@ -28,6 +28,9 @@ constexpr Duration kRecheckPollInterval = std::chrono::minutes(1);
 constexpr Duration kLargeServicePollInterval = std::chrono::minutes(1);
 constexpr std::int64_t kLargeServiceInstances = 200;
 constexpr Duration kGroupPollInterval = std::chrono::seconds(3);
+// A host that its election has refused is in no queue, and needs this long to notice its turn.
+constexpr Duration kFollowersHeadStart = kGroupPollInterval + std::chrono::seconds(2);
+constexpr Duration kLongestYield = std::chrono::hours(1);  // A standing plan's queue may never end.
 constexpr Duration kSurveyPollInterval = std::chrono::milliseconds(10);
 constexpr std::size_t kMostCompares = 120;  // etcd takes 128 in a transaction by default.
 constexpr std::size_t kLongestRecheckFailure = 1024;
@@ -327,7 +330,14 @@ void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusa
 bool AcquireMachine::goes_first(const Reading& reading) const {
   if (reading.canaries_due.empty()) return false;
   return std::ranges::count(reading.canaries_due, request_.id) > 0 ||
-         (survey_.is_away && reading.needs.call_for(survey_.missing_from));
+         reading.needs.call_for(survey_.missing_from);
+}
+
+// A leader's host lets the waiting hosts pass, so that it hands over once, to a host that is done.
+// That only orders the queue, so it waits for no host that is absent or cannot start.
+bool AcquireMachine::goes_last(Instant now, const Reading& reading) const {
+  return survey_.leader_yields_until > now && !goes_first(reading) && !survey_.is_away &&
+         !reading.snapshot.record.begun;
 }
 
 std::optional<std::string> AcquireMachine::need_to_store(const Reading& reading) const {
@@ -355,9 +365,11 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading, bool st
   std::string zone = listed_zone(snapshot.list, request_.id).value_or("");
   if (zone.empty()) zone = own_zone_;
   const bool is_exempt = !services.empty() && services_.own_instances().empty();
+  const bool is_awaited = reading.canaries_due.empty()
+                              ? survey_.is_away
+                              : !survey_.missing_from.empty() && goes_first(reading);
   std::string rank =
-      queue_rank(snapshot, is_exempt,
-                 survey_.is_away && (reading.canaries_due.empty() || goes_first(reading)));
+      goes_last(clocks.now, reading) ? kLastRank : queue_rank(snapshot, is_exempt, is_awaited);
   if (phase_ == Phase::yielding && !services.empty() && !is_exempt) {
     rank = lane_rank(rank, services_.cost() + (survey_.has_other_permit ? request_.id : ""));
   }
@@ -420,7 +432,7 @@ void AcquireMachine::join_queue(Clocks clocks, const Snapshot& snapshot, QueueTi
 
 void AcquireMachine::report_waiting(Clocks clocks, const Reading& reading) {
   RolloutRefusal refusal{RolloutReason::queued, "other hosts come first"};
-  if (clocks.now < grace_until_) {
+  if (clocks.now < grace_until_ && !goes_last(clocks.now, reading)) {
     refusal.text = formatted("after an outage, hosts at work have {} s to put their permits back",
                              semaphore::kReinstatementGrace.count());
   }
@@ -444,9 +456,11 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
   for (auto& update : watches_.set(keys_, reading.snapshot, watched, instances_to_watch(reading))) {
     std::visit([this](auto& action) { actions_.emplace_back(std::move(action)); }, update);
   }
+  if (!reading.obstacles.empty()) survey_.yielded_at = -1;
+  const bool may_be_needed = !survey_.missing_from.empty();
   // A command about one host rewrites the plan as it is. That concerns only that host, the first in
   // the queue, and those whose rank depends on other hosts.
-  const bool minds_others = is_first || done_refusal_ || survey_.is_away || goes_first(reading) ||
+  const bool minds_others = is_first || done_refusal_ || may_be_needed || goes_first(reading) ||
                             reading.snapshot.record.begun;
   watches_.known_plan = minds_others ? "" : reading.snapshot.plan_value;
   // Without a lease to renew, the host would not notice an outage.
@@ -454,7 +468,7 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
   if (is_read_stale_) return read(clocks);
   const bool awaits_canary = reading.find(RolloutReason::canaries_first) != nullptr;
   // Another plan may leave the host drained meanwhile.
-  if (awaits_canary && (!survey_.is_away || reading.needs.are_canaries_stuck())) survey_.round = 0;
+  if (awaits_canary && (!may_be_needed || reading.needs.are_canaries_stuck())) survey_.round = 0;
   std::int64_t wake_ms = reading.window_changes_ms;
   const auto wake_by = [&wake_ms, clocks](std::int64_t time_ms) {
     if (time_ms > clocks.wall_ms && (wake_ms == 0 || time_ms < wake_ms)) wake_ms = time_ms;
@@ -479,7 +493,7 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
   if (done_refusal_) read_at_ = clocks.now + kRecheckPollInterval;
   if (survey_.is_needed_by_group) read_at_ = clocks.now + kGroupPollInterval;
   // A survey takes many requests, so a host that will make one polls less often.
-  if (survey_.is_away && awaits_canary && lease_.id != 0) {
+  if (may_be_needed && awaits_canary && lease_.id != 0) {
     read_at_ = clocks.now + (survey_.round == 0 ? kHeadPollInterval : kGroupPollInterval);
   }
   if (is_first || done_refusal_) read_at_ = std::min(read_at_, timers_.next_end());
@@ -565,6 +579,9 @@ void AcquireMachine::apply_survey(Clocks clocks) {
   const bool went_first = goes_first(reading);
   const bool was_away = std::exchange(survey_.is_away, !survey->left_drains().empty());
   survey_.missing_from = survey->missing_from();
+  const Instant yields_until = survey_.leader_yields_until.value_or(clocks.now + kLongestYield);
+  survey_.leader_yields_until =
+      survey->would_move_leader() ? std::optional(yields_until) : std::nullopt;
   const bool awaits_canary = went_first && !goes_first(reading);
   const bool has_new_names = learn_names(*survey);
   const auto is_own = [this](const Holder& one) { return is_for_same_machine(one, request_); };
@@ -595,6 +612,12 @@ void AcquireMachine::apply_survey(Clocks clocks) {
     const bool is_late =
         reading.window_changes_ms != 0 && clocks.wall_ms >= reading.window_changes_ms;
     if (has_left_queue || lacked_capacity || is_late || had_outage_) return read(clocks);
+    const std::int64_t tally = reading.snapshot.tally_revision;
+    if (waits_ && refusal_ && goes_last(clocks.now, reading) &&
+        std::exchange(survey_.yielded_at, tally) != tally) {
+      grace_until_ = clocks.now + kFollowersHeadStart;
+      return read(clocks);
+    }
     return admit(clocks, reading, *survey);
   }
   reading.obstacles = {*refusal};

@@ -155,10 +155,12 @@ class AcquireMachine {
     std::optional<Result<GroupSurvey>> answer{};
     std::int64_t round = 0;  // The plan's round at the latest survey, or 0 if a new one is due.
     bool is_needed_by_group = false;
-    bool lacked_capacity = false;          // keep_up has refused the host after it.
-    bool has_other_permit = false;         // The machine held another rollout's permit.
-    bool is_away = false;                  // A rollout has left this host drained.
-    std::set<std::string> missing_from{};  // see GroupSurvey
+    bool lacked_capacity = false;                  // keep_up has refused the host after it.
+    bool has_other_permit = false;                 // The machine held another rollout's permit.
+    bool is_away = false;                          // A rollout has left this host drained.
+    std::set<std::string> missing_from{};          // see GroupSurvey
+    std::optional<Instant> leader_yields_until{};  // Set if the host leads an election.
+    std::int64_t yielded_at = -1;  // The tally's revision when it last gave others a head start.
   };
 
   void read(machine::Clocks clocks, Request request = Request::read);
@@ -175,6 +177,7 @@ class AcquireMachine {
   void write_note(machine::Clocks clocks, const Reading& reading);
   void join_queue(machine::Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket);
   bool goes_first(const Reading& reading) const;
+  bool goes_last(Instant now, const Reading& reading) const;
   std::optional<std::string> need_to_store(const Reading& reading) const;
   void survey_groups(machine::Clocks clocks, const Reading& reading);
   bool learn_names(const GroupSurvey& survey);
@@ -219,7 +222,7 @@ class AcquireMachine {
   // have lost permits too.
   bool had_outage_ = false;
   // After an outage, this host waits until this time, so that upgrading hosts can first write their
-  // lost permits back.
+  // lost permits back. The host of a leader waits in the same way for its followers.
   Instant grace_until_ = Instant::min();
 
   Survey survey_{};

@@ -1,6 +1,7 @@
 #include "conclave/rollout/rules/groups.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
@@ -24,6 +25,11 @@ bool keeps_lost_data_here(const Group::Member& member) {
 
 bool could_lead_elsewhere(const Group::Member& member) {
   return !member.is_own && member.may_lead;
+}
+
+bool can_hand_over(const Group& group) {
+  return std::ranges::any_of(group.members, leads_here) &&
+         std::ranges::any_of(group.members, could_lead_elsewhere);
 }
 
 bool is_permit_of(const Holder& permit, const Group& group, const Group::Member& member) {
@@ -62,8 +68,7 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
   }
   if (busy && group.has_positions) return busy;
   // The end of a pause lets a leader hand over, which helps only if another machine can lead.
-  if (group.is_paused && group.has_positions && std::ranges::any_of(group.members, leads_here) &&
-      std::ranges::any_of(group.members, could_lead_elsewhere)) {
+  if (group.is_paused && group.has_positions && can_hand_over(group)) {
     return RolloutRefusal{RolloutReason::group_busy, refuses + "during its pause" + resume};
   }
   // Waiting for the members' health cannot help a group that is too small anyway.
@@ -85,6 +90,27 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
                                                         " is healthy and in service"};
 }
 
+// Keeps a service's last healthy instance until another one gets requests. An instance whose address
+// is the value of a successor may fail its check only for as long as the host leads.
+std::optional<RolloutRefusal> health_obstacle(const ServiceGroup& service,
+                                              const std::vector<Group>& groups) {
+  if (!service.serving.empty() || service.unavailable.empty()) return std::nullopt;
+  for (const Group& group : groups | std::views::filter(can_hand_over)) {
+    for (const Group::Member& member : group.members | std::views::filter(could_lead_elsewhere)) {
+      const auto is_its = [&](const Instance& one) {
+        return member.name.starts_with(one.address + "@");
+      };
+      if (std::ranges::any_of(service.unavailable, is_its)) return std::nullopt;
+    }
+  }
+  return RolloutRefusal{
+      RolloutReason::group_short,
+      printable(
+          formatted("the service {} cannot spare this host until {}{} is healthy and in service",
+                    service.name, service.unavailable.front().id,
+                    service.unavailable.size() > 1 ? " or another instance" : ""))};
+}
+
 // A host's upgrade script can postpone the upgrade. If the host leads an election, each such
 // attempt costs a failover, because the leader steps down before the script runs. So this returns a
 // reason to wait for an hour after a postponement, and otherwise nullopt. The wait ends early if an
@@ -97,10 +123,7 @@ std::optional<RolloutRefusal> leader_cooldown(const Keys& keys, const Snapshot& 
     return std::nullopt;
   }
   for (const Group& group : survey.groups) {
-    if (std::ranges::none_of(group.members, leads_here) ||
-        std::ranges::none_of(group.members, could_lead_elsewhere)) {
-      continue;
-    }
+    if (!can_hand_over(group)) continue;
     return RolloutRefusal{RolloutReason::group_busy,
                           formatted("this host leads {}, and its command has said \"not now\" "
                                     "within the last hour; to try again at once, run {}",
@@ -148,12 +171,21 @@ std::vector<Drain> GroupSurvey::left_drains() const {
 std::set<std::string> GroupSurvey::missing_from() const {
   std::set<std::string> ids;
   for (const Drain& drain : left_drains()) ids.insert(group_id(drain.service));
+  const bool is_away = !ids.empty();
+  for (const ServiceGroup& service : services) {
+    if (service.fails_here && !service.is_ample()) ids.insert(repair_id(service.name));
+  }
   for (const Group& group : groups) {
     for (const Group::Member& member : group.members) {
-      if (member.is_own && (member.is_drained || !member.is_healthy)) ids.insert(group.id());
+      if (is_away && member.is_own && (member.is_drained || !member.is_healthy))
+        ids.insert(group.id());
     }
   }
   return ids;
+}
+
+bool GroupSurvey::would_move_leader() const {
+  return std::ranges::any_of(groups, can_hand_over);
 }
 
 std::vector<std::string> elections_in(const std::vector<std::string>& lines) {
@@ -187,23 +219,29 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
   if (plan.ignore_groups) return std::nullopt;
   std::vector<Holder> permits = snapshot.holders;
   permits.append_range(survey.other_permits);
-  for (const Group& group : survey.groups) {
-    std::optional<RolloutRefusal> refusal = obstacle_in_group(group, permits);
-    if (!refusal) continue;
-    if (refusal->reason != RolloutReason::group_short) return refusal;
-    if (short_group != nullptr) *short_group = group.id();
+  const auto with_way_on = [&](RolloutRefusal refusal, const std::string& group) {
+    if (refusal.reason != RolloutReason::group_short) return refusal;
+    if (short_group != nullptr) *short_group = group;
     if (std::ranges::count(canaries_due(snapshot), snapshot.id) > 0) {
-      refusal->text += "; if the repair needs this version, run " +
-                       advised_command("rollout skip", {keys.name, snapshot.id});
+      refusal.text += "; if the repair needs this version, run " +
+                      advised_command("rollout skip", {keys.name, snapshot.id});
     } else {
-      refusal->text += "; to accept an outage instead, run " +
-                       advised_command("rollout set", {keys.name}, {{"--ignore-groups"}});
+      refusal.text += "; to accept an outage instead, run " +
+                      advised_command("rollout set", {keys.name}, {{"--ignore-groups"}});
     }
     return refusal;
+  };
+  for (const Group& group : survey.groups) {
+    if (auto refusal = obstacle_in_group(group, permits)) return with_way_on(*refusal, group.id());
   }
-  auto refusal =
-      service_obstacle(survey.services, permits, survey.machine, snapshot.id, short_group);
-  return refusal ? refusal : leader_cooldown(keys, snapshot, survey, now_ms);
+  if (auto away =
+          service_obstacle(survey.services, permits, survey.machine, snapshot.id, short_group))
+    return away;
+  for (const ServiceGroup& service : survey.services) {
+    if (auto refusal = health_obstacle(service, survey.groups))
+      return with_way_on(*refusal, repair_id(service.name));
+  }
+  return leader_cooldown(keys, snapshot, survey, now_ms);
 }
 
 }  // namespace conclave::rollout

@@ -8,7 +8,7 @@
 
 #include "conclave/rollout/stored/entries.h"
 
-// Decides whether a host that is away may pass the canaries. Does no I/O.
+// Decides whether a host that is away, or whose instance fails, may pass the canaries. Does no I/O.
 //
 // Only a canary knows what runs on its machine. So a canary that cannot be spared stores which
 // group needs it, and a host that is missing from that group may go first. If another group cannot

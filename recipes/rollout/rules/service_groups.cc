@@ -87,10 +87,12 @@ std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const
     Location location = Location::of_instance(*name, *kv);
     if (match(own, location) != Match::yes) {
       (serves ? service.serving : service.idle).push_back(std::move(location));
+      if (!serves) service.unavailable.push_back(*instance);
     } else {
       own_override_key = override_key;
       registered_here.insert(name->service);
       if (serves) served_here.insert(name->service);
+      if (instance->status != InstanceStatus::up) service.fails_here = true;
     }
   }
   for (const auto& [name, drain] : drained_here) {
@@ -100,9 +102,11 @@ std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const
     if (own_drains != nullptr && counts) own_drains->push_back(drain);
   }
   std::vector<ServiceGroup> services;
-  for (const std::string& name : served_here) {
-    services.push_back(std::move(all[name]));
-    services.back().name = name;
+  for (auto& [name, service] : all) {
+    service.name = name;
+    service.fails_here =
+        service.fails_here && !served_here.contains(name) && !service.serving.empty();
+    if (service.fails_here || served_here.contains(name)) services.push_back(std::move(service));
   }
   return services;
 }
@@ -118,7 +122,7 @@ std::optional<RolloutRefusal> service_obstacle(const std::vector<ServiceGroup>& 
     return std::ranges::none_of(absent, [&](const auto& one) { return one.runs(instance); });
   };
   for (const ServiceGroup& service : services) {
-    if (std::ranges::any_of(service.serving, stays)) continue;
+    if (service.fails_here || std::ranges::any_of(service.serving, stays)) continue;
     std::string text = "the service " + printable(service.name) + " cannot spare this host while ";
     for (const AbsentMachine& other : absent) {
       const Holder& permit = *other.permit;

@@ -444,7 +444,6 @@ TEST_F(RolloutTest, TheStatusNamesTheHostsThatNoObstacleConcerns) {
 }
 
 TEST(RolloutMachines, GoByTheMachineIdOrElseByTheStateDirectory) {
-  using is_same_machine;
   EXPECT_TRUE(is_same_machine("db-9a3f01c2-0123456789abcdee", "db-9a3f01c2-0123456789abcdef"));
   EXPECT_FALSE(is_same_machine("db-9a3f01c3-0123456789abcdef", "db-9a3f01c2-0123456789abcdef"));
   EXPECT_FALSE(is_same_machine("db-0-0123456789abcdee", "db-0-0123456789abcdef"));
