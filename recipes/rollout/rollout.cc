@@ -11,10 +11,12 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/stop.h"
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
 #include "conclave/machine/blocking_follower.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
+#include "conclave/rollout/location/known_hosts.h"
 #include "conclave/rollout/orders/orders.h"
 #include "conclave/rollout/permit/acquire_machine.h"
 #include "conclave/rollout/permit/rollout_keeper.h"
@@ -480,15 +482,51 @@ Result<RolloutTerms> Rollout::terms() const {
                       .local_zone = snapshot->plan->local_zone};
 }
 
-Result<void> Rollout::order(const RolloutOrder& order) const {
+Result<std::string> rollout::find_host_of(Store& store, const std::string& name,
+                                          const std::string& text) {
+  const Keys keys(name, store.key_namespace());
+  SeenTimers timers;
+  const auto snapshot = read_snapshot(store, keys, timers, {.host = text}, /*is_brief=*/true);
+  if (!snapshot) return snapshot.error();
+  // Without a plan, the order itself reports the error.
+  if (!snapshot->plan || snapshot->latest_serial != 0 || snapshot->record_revision != 0 ||
+      std::ranges::contains(snapshot->plan->terms.canaries, text))
+    return text;
+  const session::ScopedOptionalRight optional;
+  const auto hosts = read_hosts(store, keys.root);
+  if (!hosts) return hosts.error();
+  Result<std::string> id = find_host_id(*hosts, text, HostRecord::Kind::rollout, name);
+  if (id || id.error().code != Errc::not_found) return id;
+  std::vector<std::string> ids;
+  for (const KnownHost& host : *hosts) {
+    for (const HostRecord& one : host.records) {
+      if (one.kind == HostRecord::Kind::rollout && one.item == name) ids.push_back(one.id);
+    }
+  }
+  const std::string why = snapshot->plan->has_list ? " is not in the list of hosts"
+                                                   : " has never asked " + name + " for a permit";
+  return Error{Errc::not_found, printable(text + why + nearest_name(text, ids))};
+}
+
+Result<void> Rollout::order(const RolloutOrder& given) const {
+  using enum RolloutOrder::Kind;
+  RolloutOrder order = given;
   if (auto good = rollout::check_order(order, store_->executor().wall_clock_ms()); !good) {
     return good;
   }
+  if (!order.host.empty()) {
+    const Result<std::string> id = rollout::find_host_of(*store_, name_, order.host);
+    if (!id && id.error().code != Errc::not_found) return id.error();
+    // With a mistyped name, the host that was meant would upgrade.
+    if (!id && !order.force && (order.kind == hold || order.kind == skip || order.kind == retire))
+      return Error{Errc::invalid_argument,
+                   id.error().message + "; if the name is right, add --force"};
+    order.host = id.value_or(order.host);
+  }
   const Keys keys(name_, store_->key_namespace());
   Result<void> done = carry_out(*store_, keys, *timers_, order, /*is_store_full=*/false);
-  if (done && order.kind == RolloutOrder::Kind::skip)
-    return await_skipped_host(*store_, keys, *timers_, order);
-  if (done && order.kind == RolloutOrder::Kind::retire) {
+  if (done && order.kind == skip) return await_skipped_host(*store_, keys, *timers_, order);
+  if (done && order.kind == retire) {
     done = end_drains(*store_, registry::registry_prefix(), name_, order.host);
     if (done) done = end_drains(*store_, std::string(roots::kElections), name_, order.host);
     if (done) return done;
@@ -496,7 +534,7 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
                  formatted("{} is retired, but drains may be left in '{}' or '{}': {}", order.host,
                            roots::kServices, roots::kElections, done.error().message)};
   }
-  if (done || order.kind != RolloutOrder::Kind::erase || !machine::is_store_full(done.error())) {
+  if (done || order.kind != erase || !machine::is_store_full(done.error())) {
     return done;
   }
   // The store is out of space, so delete the rollout again, this time without writing any key. etcd

@@ -162,9 +162,12 @@ struct RolloutOrder {
     retire,
   };
   Kind kind = Kind::pause;
-  std::string host{};    // The target of `hold`, `unhold`, `skip`, `retry`, `release` and `retire`.
+  // The target of `hold`, `unhold`, `skip`, `retry`, `release` and `retire`: its id, or its host
+  // name or an address if that fits one host.
+  std::string host{};
   std::string reason{};  // One line of text, which status() shows.
   RolloutPlan plan{};
+  // `hold`, `skip` and `retire` need this for a host that the rollout does not know.
   // For `erase`: deletes the rollout even if hosts hold permits.
   // For `set`, or `start` with `inherited`: matters only if the store has lost the plan's host list
   // and `plan` gives no new list. Every host is then allowed if `force` is set, and refused if not.

@@ -513,6 +513,19 @@ void list_hosts(RolloutState& state, const Snapshot& snapshot, HostTable& table)
   });
 }
 
+// Without a list, the hosts that the fleet still lacks are among those of earlier versions. Some of
+// these may be gone for good, so the outcome must not depend on them.
+void add_earlier_hosts(RolloutState& state, const HostTable& table, const Keys& keys,
+                       const std::vector<KeyValue>& kvs) {
+  if (state.plan.fleet > 0 && std::ssize(state.hosts) >= state.plan.fleet) return;
+  for (const KeyValue& kv : kvs) {
+    if (!kv.key.starts_with(keys.serials) || session::Fields::of(kv.value).has("retired")) continue;
+    std::string id = Keys::id_in(keys.serials, kv.key);
+    if (!table.hosts.contains(id))
+      state.hosts.push_back({.id = std::move(id), .never_asked = true});
+  }
+}
+
 // Finds the hosts that could start although the rollout is refusing others. A host's address, zone
 // and local time are unknown until it requests a permit. So hosts that only might start are
 // described in words, such as "hosts in other zones", instead of by name.
@@ -676,6 +689,9 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
     const std::int64_t took_ms = std::max<std::int64_t>(table.took_ms / state.done, 1);
     state.estimated_end_ms = estimate_end(state, snapshot, *windows, took_ms, now_ms);
   }
+  if (!plan.has_list && !plan.terms.is_standing() && !plan.aborted &&
+      state.outcome != RolloutState::Outcome::succeeded)
+    add_earlier_hosts(state, table, keys, kvs);
   ReportReader(state, snapshot, now_ms).read(keys, kvs);
   return state;
 }

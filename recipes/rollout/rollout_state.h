@@ -128,7 +128,8 @@ struct RolloutHost {
   std::int64_t since_ms = 0;
   std::int64_t deadline_ms = 0;
   std::string address{};  // The address that the host gave in its request.
-  // True if the host is in the plan's host list, but has not requested a permit for this version.
+  // True if the host has not requested a permit for this version, but is in the plan's host list.
+  // Without a list, a host of an earlier version counts while the fleet is incomplete.
   bool never_asked = false;
   // True if the plan sets `keep_up`, but no instance is registered at this host's `drain_host`.
   // Check that address for typos, because `keep_up` cannot protect instances that it does not find.

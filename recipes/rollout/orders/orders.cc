@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
+#include "conclave/base/text/spelling.h"
 #include "conclave/rollout/orders/plan_change.h"
 #include "conclave/rollout/rules/obstacles.h"
 #include "conclave/rollout/stored/change.h"
@@ -120,6 +122,10 @@ Result<void> retire_host(const Keys& keys, const Snapshot& snapshot, RolloutOrde
        {keys.holds, keys.notes, keys.warnings, keys.reports, keys.postponements, keys.successes,
         keys.check_ins, keys.unrepaired}) {
     change.erase(Keys::of(prefix, snapshot.id));
+  }
+  if (snapshot.latest_serial != 0) {
+    change.put(Keys::of(keys.serials, snapshot.id),
+               formatted("serial={}\nretired=1\n", snapshot.latest_serial));
   }
   order.reason = std::string(kRetiredReason) + (order.reason.empty() ? "" : ": ") + order.reason;
   if (snapshot.plan.value().terms.is_standing()) {
@@ -245,6 +251,15 @@ Txn forced_erase_txn(const Keys& keys, std::int64_t round) {
                  Delete{.key = prefix_end(keys.receipts), .range_end = prefix_end(keys.root)},
                  Put{.key = keys.deleted, .value = "round=" + std::to_string(round) + "\n"}};
   return txn;
+}
+
+std::string nearest_name(const std::string& text, const std::vector<std::string>& ids) {
+  // A name with its domain is nearer to the one without than any other.
+  const auto distance = [&text](const std::string& id) {
+    const bool is_same = id.starts_with(text + ".") || text.starts_with(id + ".");
+    return is_same ? std::size_t{0} : edit_distance(text.substr(0, 256), id);
+  };
+  return ids.empty() ? "" : "; the nearest name is " + std::ranges::min(ids, {}, distance);
 }
 
 Txn order_request(const Keys& keys, const RolloutOrder& order, bool is_brief) {

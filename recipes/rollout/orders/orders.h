@@ -6,13 +6,19 @@
 
 namespace conclave::rollout {
 
-// Turns an operator's command (RolloutOrder) into a transaction. Does no I/O.
+// Turns an operator's command (RolloutOrder) into a transaction.
 
 Result<void> check_order(const RolloutOrder& order, std::int64_t now_ms);
 
 inline bool has_plan(const RolloutOrder& order) {
   return order.kind == RolloutOrder::Kind::start || order.kind == RolloutOrder::Kind::set;
 }
+
+// Returns the id of the host that has `text` as its id, its name or one of its addresses. Blocks.
+// Errors: not_found, which suggests a name; invalid_argument if several hosts fit.
+Result<std::string> find_host_of(Store& store, const std::string& rollout, const std::string& text);
+// Returns "; the nearest name is ID", or "" if there are no `ids`.
+std::string nearest_name(const std::string& text, const std::vector<std::string>& ids);
 
 Txn order_request(const Keys& keys, const RolloutOrder& order, bool is_brief = false);
 

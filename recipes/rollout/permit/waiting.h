@@ -15,7 +15,8 @@ namespace conclave::rollout {
 
 // Returns the host's priority as a prefix for its queue keys; higher prefixes go first. Set
 // `is_exempt` if the plan keeps a minimum of service instances up, but none of those instances is
-// up on this host. Set `is_away` if a rollout has left the host drained and no canary is due, or if the canaries need it.
+// up on this host. Set `is_away` if a rollout has left the host drained and no canary is due, or if
+// the canaries need it.
 std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool is_away);
 inline constexpr const char* kLastRank = ".";  // Below all those, and above the lanes.
 // Returns the prefix for a host that keep_up has refused. Such a host moves to a *lane*, which it

@@ -90,8 +90,8 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
                                                         " is healthy and in service"};
 }
 
-// Keeps a service's last healthy instance until another one gets requests. An instance whose address
-// is the value of a successor may fail its check only for as long as the host leads.
+// Keeps a service's last healthy instance until another one gets requests. An instance whose
+// address is the value of a successor may fail its check only for as long as the host leads.
 std::optional<RolloutRefusal> health_obstacle(const ServiceGroup& service,
                                               const std::vector<Group>& groups) {
   if (!service.serving.empty() || service.unavailable.empty()) return std::nullopt;

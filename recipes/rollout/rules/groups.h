@@ -89,8 +89,8 @@ struct GroupSurvey {
   // Returns the drains that a rollout has left on the machine. If there is one, the host is *away*:
   // it counts as if it still held a permit, in every plan, and upgrading it costs no capacity.
   std::vector<Drain> left_drains() const;
-  // Returns the ids of the groups that the host's upgrade may repair: the services in which it fails
-  // its check and, if it is away, the groups in which it is drained or unhealthy.
+  // Returns the ids of the groups that the host's upgrade may repair: the services whose checks it
+  // fails and, if it is away, the groups in which it is drained or unhealthy.
   std::set<std::string> missing_from() const;
   bool would_move_leader() const;
 

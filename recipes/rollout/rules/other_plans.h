@@ -25,7 +25,8 @@ inline void add_other_plan(const Keys& keys, const std::vector<KeyValue>& kvs,
 // Whether a permit of another rollout is for the machine that makes `request`.
 bool is_for_same_machine(const Holder& permit, const RolloutRequest& request);
 
-// Returns why the host must wait for its machine's run under another plan, or for the repair of an upgrade that has failed there, or nullopt. The snapshot must have a plan.
+// Returns why the host must wait for its machine's run under another plan, or for the repair of an
+// upgrade that has failed there, or nullopt. The snapshot must have a plan.
 std::optional<RolloutRefusal> machine_obstacle(const Snapshot& snapshot, const GroupSurvey& survey,
                                                std::int64_t now_ms);
 

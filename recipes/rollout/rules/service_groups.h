@@ -44,8 +44,9 @@ inline std::string repair_id(const std::string& service) {
 bool is_of_machine(const KnownMachine& own, const std::string& host, const std::string& fingerprint,
                    bool has_its_id = false);
 
-// Returns the services that would lose an instance if `own` were drained, or that fail on it. `kvs` are keys of the
-// registry, sorted. The entry of an election's leader is left out, because it moves.
+// Returns the services that would lose an instance if `own` were drained, or that fail on it.
+// `kvs` are the registry's keys, sorted. The entry of an election's leader is left out, because it
+// moves.
 // `own_drains` gets the machine's drains in the other services, in which it gets no requests.
 std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const KnownMachine& own,
                                          std::vector<Drain>* own_drains = nullptr);

@@ -203,7 +203,7 @@ struct Holder {
   static constexpr std::string_view kSkippedSuffix = "-skipped";
   bool is_skipped() const { return token.ends_with(kSkippedSuffix); }
   bool is_counted() const { return overdue || !failure.empty(); }
-  // FleetLock and releases up to 0.7 do not say whether they reboot. Their standing plans mostly do.
+  // FleetLock and releases up to 0.7 do not say if they reboot. Their standing plans mostly do.
   bool may_reboot() const {
     return reboot_mode.empty() ? version.empty() : reboot_mode != kNeverReboots;
   }

@@ -92,7 +92,7 @@ class RareRolloutOrders : public testing::Test {
         *store_.txn({.success = {Put{reboots_.plan, StoredPlan{.round = 1}.encode()},
                                  Get{reboots_.shared, prefix_end(reboots_.shared)}}});
     GroupSurvey survey{.needs_all_guards = false};
-    add_other_plan(reboots_, std::get<GetResult>(keys.results.at(1)).kvs, request.id, survey);
+    add_other_plan(reboots_, std::get<GetResult>(keys.results.at(1)).kvs, request, survey);
     for (const Holder& permit : survey.other_permits) {
       if (is_for_same_machine(permit, request)) survey.own_runs.push_back({permit});
     }

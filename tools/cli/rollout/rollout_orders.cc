@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <ranges>
 #include <span>
 #include <string>
 #include <string_view>
@@ -8,7 +9,6 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/key_namespace.h"
-#include "conclave/base/text/spelling.h"
 #include "conclave/cli/rollout/plan_flags.h"
 #include "conclave/cli/rollout/rollout_text.h"
 #include "conclave/cli/verbs/context.h"
@@ -44,7 +44,7 @@ Result<OrderFlags> order_flags(const Arguments& arguments, OrderKind kind) {
   RolloutOrder& order = flags.order;
   if (arguments.operands.size() > 1) order.host = arguments.operands[1];
   if (arguments.takes(kOrderReasonFlag)) order.reason = arguments.get(kOrderReasonFlag);
-  if (order.kind == OrderKind::erase) order.force = arguments.get(kOrderForceFlag);
+  if (arguments.takes(kOrderForceFlag)) order.force = arguments.get(kOrderForceFlag);
   if (!rollout::has_plan(order)) return flags;
   Result<rollout::PlanChange> settings = plan_flags(arguments, flags.remarks);
   if (!settings) return settings.error();
@@ -65,13 +65,9 @@ void warn_operator(const std::string& text) {
 std::string why_unlisted(const RolloutPlan& plan, const std::string& id) {
   if (plan.hosts.empty() || std::ranges::count(plan.hosts, id, &RolloutPlan::Host::id) > 0)
     return "";
-  // A name with its domain is nearer to the one without than any other.
-  const auto distance = [&id](const RolloutPlan::Host& host) {
-    const bool is_same = host.id.starts_with(id + ".") || id.starts_with(host.id + ".");
-    return is_same ? std::size_t{0} : edit_distance(id.substr(0, 256), host.id);
-  };
-  const auto nearest = std::ranges::min_element(plan.hosts, {}, distance);
-  return printable(id + " is not in the list of hosts; the nearest name is " + nearest->id);
+  const auto ids = plan.hosts | std::views::transform(&RolloutPlan::Host::id);
+  return printable(id + " is not in the list of hosts" +
+                   rollout::nearest_name(id, {std::from_range, ids}));
 }
 
 // Every other host would wait for ever for a canary that cannot run.
@@ -169,19 +165,11 @@ void advise_keep_up(Client& client, const RolloutState& state) {
 
 Result<void> give_order(Store& store, const Rollout& rollout, const OrderFlags& flags) {
   const RolloutOrder& order = flags.order;
-  const bool spares_host = order.kind == OrderKind::hold || order.kind == OrderKind::skip;
-  if (!spares_host && !rollout::has_plan(order)) return rollout.order(order);
+  if (!rollout::has_plan(order)) return rollout.order(order);
   Result<RolloutState> before = rollout.status();
   if (!before && order.kind == OrderKind::start && before.error().code == Errc::not_found)
     before = RolloutState{};
   if (!before) return before.error();
-  if (spares_host) {
-    // With a mistyped name, the host that was meant would upgrade.
-    const bool is_known = std::ranges::count(before->hosts, order.host, &RolloutHost::id) > 0 ||
-                          std::ranges::count(before->plan.canaries, order.host) > 0;
-    const std::string why = is_known ? "" : why_unlisted(before->plan, order.host);
-    return why.empty() ? rollout.order(order) : usage_error(why);
-  }
   const Result<RolloutPlan> after = flags.settings.plan_after(order.kind, {before->plan});
   if (!after) return after.error();
   Result<void> done = check_safeguards(store, *before, *after, flags);
@@ -213,28 +201,29 @@ int run_order(const Arguments& arguments, OrderKind kind) {
   if (order.kind == OrderKind::start ||
       (order.kind == OrderKind::set && arguments.has(kKeepUpFlag) && !state->plan.keep_up.empty()))
     advise_keep_up(*client, *state);
-  if (order.kind == OrderKind::retire) {
-    if (const std::string why = why_unlisted(state->plan, order.host); !why.empty())
-      warn_operator(why);
-  }
   if (flags->json) return print(rollout_json(*state).line());
-  std::erase_if(state->hosts, [&](const RolloutHost& host) { return host.id != order.host; });
+  const std::string id = order.host.empty()
+                             ? ""
+                             : rollout::find_host_of(*client, state->name, order.host).value_or("");
+  std::erase_if(state->hosts, [&id](const RolloutHost& host) { return host.id != id; });
   state->successes.clear();
   return print(rollout_text(*state));
 }
 
 // A skip counts towards --fleet, which may leave out a host that only earlier versions have seen.
 // If the rollout cannot be read, the order is tried, and reports the error.
-bool should_retire(Store& store, const std::string& name, const std::string& id) {
+bool should_retire(Store& store, const std::string& name, const std::string& text) {
+  const Result<std::string> found = rollout::find_host_of(store, name, text);
+  if (!found) return found.error().code != Errc::not_found;
+  const std::string& id = *found;
   const Result<RolloutState> state = Rollout(store, name).status();
-  if (!state || std::ranges::count(state->hosts, id, &RolloutHost::id) > 0) return true;
+  if (!state) return true;
   const RolloutPlan& plan = state->plan;
-  if (std::ranges::count(plan.canaries, id) > 0) return true;
-  const auto lacks = [&](const std::string& prefix) {
-    const Result<GetResult> read = session::read(store, {.key = rollout::Keys::of(prefix, id)});
-    return read && read->kvs.empty();
+  const auto has_asked = [&id](const RolloutHost& host) {
+    return host.id == id && !host.never_asked;
   };
-  if (lacks(rollout::Keys(name).serials) && lacks(rollout::Keys(name).check_ins)) return false;
+  if (std::ranges::any_of(state->hosts, has_asked) || std::ranges::contains(plan.canaries, id))
+    return true;
   if (plan.is_standing() || !plan.hosts.empty() || state->done >= plan.fleet) return true;
   const std::string command = advised_command("rollout retire", {name, id});
   warn_operator("if the --fleet of " + name + " still counts " + id + ", run " + command);
@@ -262,6 +251,11 @@ int run_retire(Arguments arguments) {
 
 constexpr Flag kRolloutReasonFlags[] = {
     {kOrderReasonFlag, {.help = "your reason, which conclave rollout status shows"}},
+};
+
+constexpr Flag kRolloutHostFlags[] = {
+    kRolloutReasonFlags[0],
+    {kOrderForceFlag, {.help = "accept HOST as the id of a host that the rollout does not know"}},
 };
 
 constexpr Flag kRolloutDeleteFlags[] = {
@@ -367,11 +361,11 @@ constexpr Verb kRolloutOrderVerbs[] = {
                                   "  conclave rollout forgive upgrades"),
     order_row<OrderKind::hold>("rollout hold", "NAME HOST",
                                "keep a host out of this and all later versions",
-                               "  conclave rollout hold upgrades db-1", kRolloutReasonFlags),
+                               "  conclave rollout hold upgrades db-1", kRolloutHostFlags),
     order_row<OrderKind::unhold>("rollout unhold", "NAME HOST", "let a held host upgrade again",
                                  "  conclave rollout unhold upgrades db-1"),
     order_row<OrderKind::skip>("rollout skip", "NAME HOST", "finish this version without a host",
-                               "  conclave rollout skip upgrades db-1", kRolloutReasonFlags,
+                               "  conclave rollout skip upgrades db-1", kRolloutHostFlags,
                                kRolloutSkipDetails),
     order_row<OrderKind::retry>("rollout retry", "NAME HOST",
                                 "let a failed, skipped or done host run again",
@@ -381,7 +375,7 @@ constexpr Verb kRolloutOrderVerbs[] = {
                                   "  conclave rollout release upgrades web-3", kRolloutReasonFlags),
     order_row<OrderKind::retire>(
         "rollout retire", "[NAME] HOST", "give up a dead host, with its permit and its drains",
-        "  conclave rollout retire web-3", kRolloutReasonFlags,
+        "  conclave rollout retire web-3", kRolloutHostFlags,
         "Without NAME, this retires the host from every rollout that knows it, and prints each."),
     order_row<OrderKind::abort>("rollout abort", "NAME",
                                 "let no further host start, and make waiting hosts exit",
