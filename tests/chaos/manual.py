@@ -14,6 +14,7 @@ class NotInManual(Exception):
 
 class Manual:
     def __init__(self, folder: pathlib.Path) -> None:
+        self.examples = folder.parent / "packaging/systemd/examples"
         self.pages = {path.name: path.read_text().replace("15/main", f"{VERSION}/main")
                       for path in [*sorted(folder.glob("*.md")), *folder.parent.glob("recipes/rollout/CASES.md"),
                                    *folder.parent.glob("hooks/README.md")]}
@@ -34,6 +35,13 @@ class Manual:
     def command(self, page: str, words: str) -> str:
         """One command of an example, without a closing &."""
         return next(line for line in self.block(page, words).splitlines() if words in line).removesuffix(" &")
+
+    def render_arguments(self, template: str) -> str:
+        """The ready settings. Release 0.11 had none, and showed the command."""
+        settings = self.examples / f"render-{template}"
+        if not settings.exists():
+            return self.command("gateways.md", f"conclave render {template}").removeprefix("conclave render ")
+        return settings.read_text().replace("\\\n", "").split("ARGUMENTS=")[1].strip()
 
 
 @dataclasses.dataclass(frozen=True)

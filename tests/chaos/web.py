@@ -67,7 +67,7 @@ class Web:
         host.write("/etc/nginx/conf.d/site.conf", self.configuration("site.conf"))
         host.enable("gateway", Unit("exec nginx"))
         host.do("until [ -s /run/nginx.pid ]; do sleep 0.1; done")
-        host.enable("bridge", Unit("exec " + self.manual.command("gateways.md", "conclave render nginx-upstreams")))
+        host.enable("bridge", Unit(f"exec conclave render {self.manual.render_arguments('nginx-upstreams')}"))
 
     def set_up_haproxy(self) -> None:
         self.gateway.enable("bridge", Unit(f"exec {self.manual.command('gateways.md', 'conclave dns')} --copy /var/lib/services"))

@@ -16,6 +16,7 @@ SHIPPED = HERE / "../../../packaging/gateways"
 # The configurations that the manual links to instead of showing them, by the names under which the tests save them.
 SHIPPED_AS = {"etc/haproxy/haproxy.cfg": "haproxy-render.cfg", "Caddyfile": "dns.Caddyfile", "etc/caddy/Caddyfile": "render.Caddyfile",
               **{name: name for name in ("traefik.yml", "retry.yml", "prometheus.yml", "envoy.yaml")}}
+EXAMPLES = HERE / "../../../packaging/systemd/examples"
 DEFAULT_LISTEN = {"dns": "127.0.0.1:5300", "catalog": "127.0.0.1:8500"}
 
 
@@ -59,10 +60,17 @@ class ManualGateways(Rig):
 
     def command(self, verb: str, page: str) -> tuple[str, ...]:
         text = (HERE / "../../../docs" / page).read_text().replace("\\\n", "")
+        if verb.startswith("render "):
+            assert f"/examples/{verb.replace(' ', '-')} " in text, f"{page} does not copy the settings for {verb}"
+            return self.ready_settings(verb.removeprefix("render "))
         [line] = re.findall(rf"^\$ conclave ({verb}(?: .*)?) &$", text, re.M)
         if verb in DEFAULT_LISTEN:
             line += f" --listen {DEFAULT_LISTEN[verb]}"
         return tuple(shlex.split(self.localized(line)))
+
+    def ready_settings(self, template: str) -> tuple[str, ...]:
+        [line] = re.findall("^ARGUMENTS=(.*)", (EXAMPLES / f"render-{template}").read_text().replace("\\\n", ""), re.M)
+        return ("render", *shlex.split(self.localized(line)))
 
     def bridge(self, verb: str, page: str = "gateways.md") -> None:
         """Starts the manual's command, unless it runs already."""

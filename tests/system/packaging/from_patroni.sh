@@ -43,7 +43,7 @@ for machine in 7 8 9; do
   on $machine "systemctl disable --now patroni@$version-main
     echo 'host postgres replicator 10.0.0.0/24 md5' >> /etc/postgresql/$version/main/pg_hba.conf
     echo CONCLAVE_ENDPOINTS=10.0.0.1:2379 >> /etc/default/conclave
-    sed s/10.0.0.7/10.0.0.$machine/g /usr/share/doc/conclave/examples/elect-db | install -D /dev/stdin /etc/conclave/elect-db
+    install -D /usr/share/doc/conclave/examples/elect-db /etc/conclave/elect-db
     printf '%s\n' PGUSER=replicator PGPASSWORD=rep-pass PGAPPNAME=db-$machine >> /etc/conclave/elect-db"
   sql $machine "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (\"db-7\", \"db-8\", \"db-9\")'; SELECT pg_reload_conf()"
 done

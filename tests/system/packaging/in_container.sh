@@ -77,7 +77,7 @@ apt_get install postgresql
 # The container has no /sbin/init, so the package does not start its cluster.
 systemctl start "postgresql@$(ls /etc/postgresql)-main"
 runuser -u postgres -- createdb app
-sed 's/10.0.0.7/127.0.0.1/g' /usr/share/doc/conclave/examples/elect-db > /etc/conclave/elect-db
+sed 's/=:5432/=127.0.0.1:5432/' /usr/share/doc/conclave/examples/elect-db > /etc/conclave/elect-db
 systemctl stop db-master
 # That unit has led the election db, so --copies would wait for it.
 conclave elect db --forget "$(uname -n):6379"

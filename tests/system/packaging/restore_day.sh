@@ -42,7 +42,7 @@ on 7 "$(example postgresql.md 'CREATE DATABASE')"
 for machine in 7 8 9; do
   install_bundle $machine "${names[$machine]}"
   on $machine "$(example postgresql.md wal_log_hints)"
-  on $machine "editor() { sed -i s/10.0.0.7/10.0.0.$machine/g \$1; }; $(example postgresql.md 'editor /etc')"
+  on $machine "$(example postgresql.md examples/elect-db)"
   for words in failover.conf elect-cache; do on $machine "$(example redis.md $words | sed "s/10.0.0.7/10.0.0.$machine/")"; done
 done
 eventually is_whole

@@ -22,14 +22,20 @@ for port in 8001 8002; do
 done
 
 gateway 2 nginx
-in_background 2 'render nginx-upstreams'
-eventually on 2 'journalctl -u bridge | grep "is new$"'
+on 2 "$(example gateways.md render-nginx-upstreams)"
+eventually on 2 'journalctl -u conclave-render@nginx-upstreams | grep "is new$"'
 example gateways.md site.conf | on 2 "cat > $(named_after 'Save your site as'); systemctl reload nginx"
 follows 2
-on 2 'systemctl stop bridge'
-example render.md /etc/conclave/render-nginx | on 2 "cat > /etc/conclave/render-nginx; $(example render.md 'enable --now')"
-follows 2
-on 2 '! journalctl -u conclave-render@nginx | grep -E "is new, but|stays as it is"'
+
+echo "$SECONDS s: the unit of register"
+conclave setup client gateway-2 --for "'register web'" > /dev/null
+on 2 "mkdir 8003; printf 8003 > 8003/index.html
+  printf '#!/bin/sh\\nexec python3 -m http.server -d /opt/8003 8003' | install /dev/stdin /usr/local/bin/serve"
+example tutorial-gateway.md ARGUMENTS= | sed s/8080/8003/ | on 2 'cat > /etc/conclave/register-web; systemctl enable --now conclave-register@web'
+eventually reaches 2 '8001 8002 8003'
+on 2 'systemctl stop conclave-register@web; ! systemctl is-failed conclave-register@web'
+reaches 2 '8001 8002'
+on 2 '! journalctl -u conclave-render@nginx-upstreams | grep -E "is new, but|stays as it is"'
 power_off 2
 
 gateway 3 HAProxy
@@ -44,8 +50,7 @@ power_off 3
 # shellcheck disable=SC2016  # The backquotes are Markdown's.
 gateway 4 'HAProxy with `render`'
 on 4 "$(example gateways.md EXTRAOPTS)"
-in_background 4 'render haproxy-backends'
-eventually on 4 'journalctl -u bridge | grep "is new$"'
+eventually on 4 'journalctl -u conclave-render@haproxy-backends | grep "is new$"'
 append_to_haproxy 4 haproxy-render.cfg
 on 4 'systemctl reload haproxy'
 follows 4
@@ -57,7 +62,7 @@ conclave override web 8002 --status down
 eventually is_stuck
 (($(attempts) < 3))
 eventually reaches 4 '8001 8002'
-on 4 'systemctl stop squatter; systemctl kill --kill-whom main -s HUP bridge'
+on 4 'systemctl stop squatter; systemctl reload conclave-render@haproxy-backends'
 eventually reaches 4 8001
 eventually conclave status
 conclave override web 8002 --clear
@@ -68,8 +73,8 @@ in_background 5 'conclave dns'
 on 5 "cp /etc/caddy/Caddyfile packaged; cp $shipped/dns.Caddyfile /etc/caddy/Caddyfile; systemctl reload caddy"
 follows 5
 on 5 'systemctl stop bridge; cp packaged /etc/caddy/Caddyfile; systemctl restart caddy'
-in_background 5 'render caddy-upstreams'
-eventually on 5 'journalctl -u bridge | grep "is new$"'
+on 5 "$(example gateways.md render-caddy-upstreams)"
+eventually on 5 'journalctl -u conclave-render@caddy-upstreams | grep "is new$"'
 on 5 "cp $shipped/render.Caddyfile /etc/caddy/Caddyfile; systemctl reload caddy"
 follows 5
 echo "all is well"

@@ -185,10 +185,9 @@ std::string render_details() {
     text.append(each.check).append("\n");
   }
   return text +
-         "\nFor Caddy, use --exec 'systemctl reload caddy'. nginx and HAProxy can refuse a\n"
-         "reload after the command has succeeded, so the manual's page on gateways has\n"
-         "lines that confirm it. If --exec exits with status 118, which says that the\n"
-         "gateway has refused the reload, render backs off for up to 5 minutes.";
+         "\n/usr/share/doc/conclave/examples/render-TEMPLATE has the whole line, with an\n"
+         "--exec that confirms the reload. If --exec exits with status 118, which says\n"
+         "that the gateway has refused the reload, render backs off for up to 5 minutes.";
 }
 
 }  // namespace
