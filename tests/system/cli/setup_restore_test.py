@@ -240,12 +240,18 @@ class Restore(SetupRig):
         for operands in "backup", "backup stale.bundle":
             self.assertRegex(self.check("a", operands=operands), f"warning: the former members were .*{added}.*renewed bundle")
 
+    def test_a_dead_member_is_named_as_the_obstacle(self) -> None:
+        self.make_site("abc")
+        self.stop("c")
+        self.until("its absence", lambda: "unhealthy" in self.admin("endpoint health --cluster || true"))
+        self.assertIn("--replaces c", self.run_line(f"conclave setup member d=127.0.0.1:{self.three_ports()} --command-timeout 60s", 1))
+
     def test_a_member_that_was_replaced_or_removed_after_the_snapshot_is_noticed(self) -> None:
         self.make_site("abc")
         self.save("backup")
         self.stop("c")
         added = self.add_member("d", "--replaces c")
-        self.assertIn(f"still run at {added},", self.check("a", 1))
+        self.assertIn(f"still run at {added}, so add this member's renewed bundle", self.check("a", 1))
         self.admin("member remove " + re.search(r"(\w+), started, d,", self.admin("member list"))[1])
         self.stop("d")
         remaining = ",".join(sorted(f"https://127.0.0.1:{self.ports[name] + 1}" for name in "ab"))

@@ -416,6 +416,67 @@ class Repeating(Workstation):
             self.assertEqual(re.findall(r"(\w+)\.key$", self.setup(f"certificate {hosts} --if-needed"), re.MULTILINE), renewed, damage)
 
 
+class ManyMachines(Workstation):
+    def states(self, ahead_days: int = 0) -> dict[str, str]:
+        rows = [line.split() for line in self.setup_with_clock(ahead_days * 86400, "list").splitlines()[1:]]
+        return {f"{name} {kind}": state for name, kind, _, state in rows}
+
+    def renewed(self, ahead_days: int = 0) -> list[str]:
+        return sorted(re.findall(r"/([^/]+)\.bundle$", self.setup_with_clock(ahead_days * 86400, "renew"), re.MULTILINE))
+
+    def test_several_clients_at_once(self) -> None:
+        self.make_site()
+        before = self.files("conclave-ca")
+        self.assertIn("reserved", self.setup("client w1 root --for 'register web'", 123))
+        self.assertEqual(self.files("conclave-ca"), before)
+        self.setup("client w1 w2 --for 'register web'")
+        for name in "w1", "w2":
+            said = self.run_line(f"cat conclave-ca/{name}.bundle | conclave setup install - --root {name} --force --command-timeout 60s")
+            self.assertIn(f"accepts {name} ", said)
+            self.assertNotIn("delete", said)
+
+    def test_renew_issues_what_is_due_and_not_revoked(self) -> None:
+        self.make_site()
+        self.setup("client soon gone a --for 'lock x' --namespace team/ --days 100")
+        self.setup("admin --days 100")
+        self.setup("revoke gone")
+        self.assertEqual(self.states(90), {
+            "ca.pem CA": "valid", "root.pem administrator": "valid", "a member": "valid", "app client": "valid",
+            "a client": "due", "soon client": "due", "gone client": "revoked", "root administrator": "due"})
+        self.assertEqual(self.renewed(), [])
+        before = self.bundle("soon")
+        self.stop("a")
+        self.assertEqual(self.renewed(90), ["a.client", "root", "soon"])
+        self.assertEqual({key for key, value in self.bundle("soon").items() if before[key] != value}, {"certificate", "key"})
+        self.assertEqual(self.renewed(90), [])
+        self.assertEqual(self.states(1000)["a member"], "expired")
+        (self.folder / "conclave-ca/app.bundle").unlink()
+        self.assertEqual(self.renewed(1000), ["a", "a.client", "app", "root", "soon"])
+        self.assertEqual({state for name, state in self.states(1000).items() if name != "gone client"}, {"valid"})
+
+    def test_renew_covers_a_certificate_for_containers(self) -> None:
+        self.setup("certificate a.example.com --days 100")
+        self.assertEqual(self.states(90)["member.pem member"], "due")
+        self.renewed(90)
+        self.assertEqual(set(self.states(90).values()), {"valid"})
+        self.assertIn("a.example.com", self.run_line("openssl x509 -in conclave-ca/member.pem -noout -text"))
+
+    def test_a_missing_right_names_the_one_command_that_grants_it(self) -> None:
+        self.make_site()
+        line = "conclave semaphore --ttl 30 'a b' --limit 2 -- true"
+        advice = self.run_line(line, 1, "app").split(" needs: ")[1]
+        self.assertRegex(advice, r"^conclave setup client app --for 'semaphore [^-]*$")
+        self.run_line(advice)
+        self.run_line(line, machine="app")
+
+    def test_the_advice_after_a_typing_mistake_works(self) -> None:
+        wrong, right = (f"a=127.0.0.1:{self.three_ports()}" for _ in range(2))
+        self.setup(f"cluster {wrong}")
+        [path] = re.findall(r"delete (\S+) ", self.setup(f"cluster {right}", 1))
+        os.unlink(path)
+        self.make_site()
+
+
 class Interrupting(Workstation):
     """Each command prints a step before it makes that step. A limit on the size of its output therefore kills it between any two."""
 

@@ -4,7 +4,7 @@
     production_test.py TREE PROGRAMS
 
 Each machine is a shell with its own /etc, /var and /usr/local. They share a network that has only a loopback device.
-stand_ins/machine.sh replaces apt-get, scp and systemctl. This needs root; status 77 means that it cannot run here.
+stand_ins/machine.sh replaces apt-get, scp, ssh and systemctl. This needs root; status 77 means that it cannot run here.
 """
 import os
 import pathlib
@@ -87,12 +87,15 @@ def main() -> int:
     tree, programs = (os.path.realpath(path) for path in sys.argv[1:3])
     pages = [parse_page(name, pathlib.Path(tree, name).read_text(encoding="utf-8"))
              for name in ("docs/production.md", "docs/recovery.md")]
-    findings = [] if all(map(machines_of, pages[0].blocks)) else ["every block must name its machines"]
+    blocks = [block for block in pages[0].blocks if "Prometheus" not in "".join(block.marked("not run"))]
+    findings = [] if all(map(machines_of, blocks)) else ["every block must name its machines"]
     with tempfile.TemporaryDirectory(prefix="manual-", ignore_cleanup_errors=True) as work:
         runs = {name: PageRun(Machine(pathlib.Path(work), name, tree, programs), PATIENCE_S) for name in ADDRESSES}
         try:
             for page in pages:
                 follow(page.blocks, runs)
+            bare = "CONCLAVE_SETTINGS_FILE=/dev/null conclave status 2>&1 | grep 'this machine is a member'"
+            runs["b"].run(Step(0, bare), repeats=False)
         except Failure as failure:
             logs = "".join(log.read_text() for log in sorted(pathlib.Path(work).glob("*/var/lib/conclaved.log")))
             findings.append(f"{page.name}:{failure}{logs}")

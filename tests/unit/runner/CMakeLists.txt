@@ -4,4 +4,4 @@ conclave_test(runner_test SOURCES candidacy_end_test.cc deadline_test.cc guardia
   message_test.cc state_directory_test.cc rollout_host_test.cc rollout_run_test.cc run_end_test.cc
   pin_keeper_test.cc placeholder_test.cc registry_survey_test.cc service_health_test.cc supervisor_test.cc
   LINKS conclave_runner conclave_test_local_store)
-conclave_test(probe_test SOURCES probe_test.cc LINKS conclave_runner conclave_http gRPC::grpc++)
+conclave_test(probe_test SOURCES address_check_test.cc probe_test.cc LINKS conclave_runner conclave_http gRPC::grpc++)

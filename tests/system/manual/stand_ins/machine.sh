@@ -27,6 +27,9 @@ scp() {
   cp "${@:1:$#-1}" "$root/../${target%:*}/home/${target#*:}"
 }
 
+echo $$ > "$root/../$name.pid"
+ssh() { env -i PATH="$PATH" nsenter --target "$(< "$root/../${1#root@}.pid")" --mount --uts "${@:2}"; }
+
 # Does what the packages do, except that the standalone server leaves only its folder.
 apt-get() {
   [ "$1" = install ] || return 0
