@@ -5,8 +5,8 @@
 #include <iostream>
 #include <stop_token>
 #include <string>
-#include <thread>
 
+#include <conclave/base/stop.h>
 #include <conclave/cache/key_cache.h>
 #include <conclave/client/client.h>
 #include <conclave/failover/candidate.h>
@@ -15,7 +15,6 @@
 #include <conclave/registry/directory.h>
 #include <conclave/registry/registry.h>
 #include <conclave/semaphore/semaphore.h>
-#include <unistd.h>
 
 using namespace std::chrono_literals;
 using conclave::Result;
@@ -35,9 +34,10 @@ Result<void> assign(const conclave::Leadership& term, const conclave::KeyView& j
     if (workers->find(job->value)) continue;
     const conclave::Pick worker = balancer.pick(workers);
     if (!worker) break;
-    // The condition keeps a cache that lags from bringing a finished job back.
+    // The job may have been finished since the cache saw it, and the worker may have died.
     auto done = term.txn()
                     .when(conclave::modified_at(job->key, job->mod_revision))
+                    .when(worker.known()->still_registered())
                     .then(conclave::Put{.key = job->key, .value = worker->id})
                     .commit();
     if (!done && done.error().code != conclave::Errc::mismatch) return done.error();
@@ -45,38 +45,40 @@ Result<void> assign(const conclave::Leadership& term, const conclave::KeyView& j
   return {};
 }
 
-Result<void> lead(conclave::Client& client, const conclave::KeyCache& jobs,
-                  const std::string& name) {
+Result<void> lead(conclave::Client& client, const conclave::KeyCache& jobs, const std::string& name,
+                  const std::stop_token& stop) {
   auto directory = conclave::Directory::open(client, {.service = "workers", .in_background = true});
   if (!directory) return directory.error();
   conclave::CandidateOptions options{.session = kSession, .on_trouble = report};
   options.while_leading = [&](const auto& term, const std::stop_token& over) -> Result<void> {
     std::cout << name + " leads\n";
-    for (; !over.stop_requested(); std::this_thread::sleep_for(100ms)) {
-      if (!jobs.status().current || !directory->view()) continue;
+    // The cache may still lack the last assignments of the former leader.
+    if (auto synced = jobs.sync(over); !synced) return synced.error();
+    while (conclave::sleep_for(100ms, over)) {
+      if (!directory->view()) continue;
       if (auto done = assign(term, jobs.view(), *directory->view()); !done) return done;
     }
     return {};
   };
   auto candidate = conclave::Candidate::start(client, "dispatcher", name, options);
   if (!candidate) return candidate.error();
-  pause();
-  return {};
+  conclave::sleep_for(std::chrono::hours::max(), stop);
+  return candidate->close();
 }
 
 // Two jobs run at a time. The lock keeps a job's new worker waiting for the former one.
 Result<void> run(conclave::Client& client, conclave::Session& session, const std::string& job,
-                 const std::string& name) {
-  const conclave::SemaphoreLimit two{.total = {.value = 2}};
-  auto permit = conclave::Semaphore(session, "slots", {.initial_limit = two}).acquire();
+                 const std::string& name, const std::stop_token& stop) {
+  auto permit = conclave::Semaphore(session, "slots", {.initial_limit = 2}).acquire(stop);
   if (!permit) return permit.error();
-  auto lock = conclave::Mutex(session, "running/" + job).acquire();
+  auto lock = conclave::Mutex(session, "running/" + job).acquire(stop);
   if (!lock) return lock.error();
   auto stored = client.get(job);
   if (!stored) return stored.error();
   if (stored->kvs.empty()) return {};
   std::cout << name + " begins " + job + "\n";
-  std::this_thread::sleep_for(500ms);
+  const conclave::EitherStop lost_or_stopped(lock->lost(), stop);
+  if (!conclave::sleep_for(500ms, lost_or_stopped.token())) return {};  // This stands for the job.
   std::cout << name + " ends " + job + "\n";
   auto done = lock->txn()
                   .then(conclave::Delete{.key = job})
@@ -86,23 +88,24 @@ Result<void> run(conclave::Client& client, conclave::Session& session, const std
   return permit->release();
 }
 
-Result<void> work(conclave::Client& client, const conclave::KeyCache& jobs,
-                  const std::string& name) {
-  auto session = conclave::Session::open(client, kSession);
+Result<void> work(conclave::Client& client, const conclave::KeyCache& jobs, const std::string& name,
+                  const std::stop_token& stop) {
+  auto session = conclave::Session::open(client, kSession, stop);
   if (!session) return session.error();
   auto registry = conclave::Registry::open(client, {.session = kSession});
   if (!registry) return registry.error();
   auto listed = registry->announce({.service = "workers", .id = name, .address = name});
   if (!listed) return listed.error();
-  for (;; std::this_thread::sleep_for(100ms)) {
+  while (conclave::sleep_for(100ms, stop)) {
     if (!jobs.status().current) continue;
     const conclave::KeyView view = jobs.view();
     for (const conclave::KeyValue* job : view.list()) {
       if (job->value != name) continue;
       // A job that fails stays in the list, so the next round takes it up again.
-      if (auto done = run(client, *session, job->key, name); !done) report(done.error());
+      if (auto done = run(client, *session, job->key, name, stop); !done) report(done.error());
     }
   }
+  return listed->withdraw();
 }
 
 Result<void> serve(const std::string& endpoint, bool leads, const std::string& name) {
@@ -111,7 +114,7 @@ Result<void> serve(const std::string& endpoint, bool leads, const std::string& n
   auto jobs =
       conclave::KeyCache::open(*client, {.key = "jobs/", .prefix = true, .in_background = true});
   if (!jobs) return jobs.error();
-  return leads ? lead(*client, *jobs, name) : work(*client, *jobs, name);
+  return (leads ? lead : work)(*client, *jobs, name, conclave::stop_on_signals());
 }
 
 int main(int argc, char** argv) {

@@ -5,12 +5,11 @@
 #include <iostream>
 #include <stop_token>
 #include <string>
-#include <thread>
 
+#include <conclave/base/stop.h>
 #include <conclave/client/client.h>
 #include <conclave/election/leader_cache.h>
 #include <conclave/failover/candidate.h>
-#include <unistd.h>
 
 using conclave::Result;
 
@@ -20,9 +19,8 @@ constexpr char kElection[] = "primary";
 Result<void> lead(const conclave::Leadership& term, const std::stop_token& over) {
   // Load your data first. The state ends with the term.
   if (auto published = term.publish("ready"); !published) return published;
-  while (!over.stop_requested()) {
-    // This stands for one step of the work. Write through term.txn(), or send term.fence() along.
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  while (conclave::sleep_for(std::chrono::milliseconds(100), over)) {
+    // Do one step of the work here. Write through term.txn(), or send term.fence() along.
   }
   return {};
 }
@@ -34,8 +32,8 @@ Result<void> campaign(conclave::Client& client, const std::string& address) {
   // The candidate works in the background, and campaigns again after each term.
   auto candidate = conclave::Candidate::start(client, kElection, address, options);
   if (!candidate) return candidate.error();
-  pause();
-  return {};
+  conclave::sleep_for(std::chrono::hours::max(), conclave::stop_on_signals());
+  return candidate->close();
 }
 
 Result<void> print_ready_leader(conclave::Client& client) {
