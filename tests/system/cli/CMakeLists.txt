@@ -83,7 +83,7 @@ conclave_python_test(cli_identity processes identity_test.OnConclaved identity_t
 conclave_python_test(cli_identity_etcd long identity_test.OnEtcd)
 conclave_python_test(cli_setup processes setup_test)
 conclave_python_test(cli_setup_workstation processes setup_workstation_test.Authority setup_workstation_test.Revoking
-  setup_workstation_test.Members setup_workstation_test.Repeating)
+  setup_workstation_test.Members setup_workstation_test.Repeating setup_workstation_test.ManyMachines)
 conclave_python_test(cli_setup_interrupted long setup_workstation_test.Interrupting)
 conclave_python_test(cli_setup_restore long setup_restore_test)
 conclave_python_test(cli_setup_force processes setup_force_test)
