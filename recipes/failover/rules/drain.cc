@@ -19,8 +19,9 @@ bool can_take_over(const Memory& memory, const Entry& leader, const Entry& entry
          !entry.follow_runs() && (!leader.max_lag || entry.settings.rank_changes);
 }
 
-// The candidate that a rollout has drained last is done, so it need not hand over again. That counts
-// for more than the position of a replica that has caught up, but not for more than a priority.
+// The candidate that a rollout has drained last is done, so it need not hand over again. That
+// counts for more than the position of a replica that has caught up, but not for more than a
+// priority.
 const Place* successor_for_drain(const Snapshot& snapshot, const Memory& memory,
                                  const Entry& leader) {
   const auto merit = [&](const Entry& entry) {
