@@ -1,6 +1,7 @@
 """The page says what an action does, and shows the states that are easy to overlook."""
 import json
 import signal
+import socket
 import time
 from urllib.parse import quote
 
@@ -248,6 +249,9 @@ class States(Acting):
         self.visit("host?name=10.0.0.1")
         self.begin("Restore all", "", ["override", "--host", "10.0.0.1", "--clear"])
         self.sees("a drain of the rollout os, which ends now", "dialog")
+        self.do("rollout", "start", "os", "--version", 2, "--fleet", 1)
+        self.visit("rollout?name=os&filter=" + socket.gethostname())
+        self.act("Hold", "", ["rollout", "hold", "os", "a"])
 
     def test_a_host_is_drained_by_its_name_as_the_command_does_it(self) -> None:
         def addresses() -> list[str]:

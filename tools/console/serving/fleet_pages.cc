@@ -7,6 +7,7 @@
 #include "conclave/console/serving/page_json.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_override.h"
+#include "conclave/rollout/orders/orders.h"
 
 namespace conclave::console {
 namespace {
@@ -182,6 +183,13 @@ Json rollout_page(const Model& model, const PageQuery& query) {
   std::ranges::stable_partition(listed, [](const RolloutHost* host) {
     return host->state == RolloutHost::State::overdue || host->state == RolloutHost::State::failed;
   });
+  // The orders also take a host's name, and a host that only earlier versions have seen.
+  RolloutHost named;
+  if (CachedStore store(model.cache.keys()); listed.empty() && !query.filter.empty()) {
+    named.id = rollout::find_host_of(store, query.name, query.filter).value_or("");
+    const auto host = std::ranges::find(state.hosts, named.id, &RolloutHost::id);
+    if (!named.id.empty()) listed.push_back(host == state.hosts.end() ? &named : &*host);
+  }
   out["total"] = listed.size();
   out["hosts"] = first_of(listed, query.limit, [&](const RolloutHost* host) {
     return rollout_host_json(model, query.name, *host);
