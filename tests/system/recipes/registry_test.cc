@@ -126,6 +126,58 @@ TEST_F(RegistryStoresTest, ALostLeaseIsNoEnd) {
   EXPECT_TRUE(comes_to(directory, "a "));
 }
 
+TEST_F(RegistryStoresTest, AnInstanceThatCameBackIsNotStillRegistered) {
+  const auto holds = [this](std::vector<Compare> compares) {
+    return client_->txn(Txn{std::move(compares)}).value().succeeded;
+  };
+  const auto seen = [this] {
+    return look_up_service(*client_, {.service = name_}).value()->service(name_)->find("a");
+  };
+  Registry registry = Registry::open(*client_, {.session = {.ttl = 2s}}).value();
+  Registration one = registry.announce(instance("a")).value();
+  Registry successor = Registry::open(*client_).value();
+  const std::function<void()> deaths[] = {
+      [&] { EXPECT_TRUE(client_->erase("+svc/" + name_ + "/a/instance")); },
+      [&] { EXPECT_TRUE(client_->revoke(seen()->incarnation.lease)); },
+      [&] { EXPECT_TRUE(successor.announce(instance("a")).value().wait()); }};
+  for (const auto& die : deaths) {
+    ASSERT_TRUE(one.wait());
+    const std::stop_token lost = one.lost();
+    const std::vector<Compare> own = one.still_registered();
+    const InstancePointer known = seen();
+    for (const InstanceStatus status : {InstanceStatus::draining, InstanceStatus::up}) {
+      ASSERT_TRUE(one.set_status(status) && one.wait());
+      EXPECT_TRUE(holds(own) && holds(known->still_registered()));
+    }
+    EXPECT_FALSE(lost.stop_requested());
+    const auto told = std::make_shared<std::atomic<bool>>();
+    const std::stop_callback on_loss(lost, [&one, told] { *told = one.why_lost().has_value(); });
+    die();
+    ASSERT_TRUE(test::wait_until([&] { return *told && !one.why_lost(); }));
+    EXPECT_FALSE(holds(own) || holds(known->still_registered()));
+    EXPECT_NE(seen()->incarnation, known->incarnation);
+    EXPECT_TRUE(holds(one.still_registered()));
+  }
+  const std::stop_token lost = one.lost();
+  ASSERT_TRUE(one.withdraw());
+  EXPECT_FALSE(lost.stop_requested());
+  EXPECT_FALSE(holds(one.still_registered()));
+}
+
+TEST_F(RegistryStoresTest, ADrainLastsFromTheMomentThatTheStoreHasIt) {
+  Registry registry = Registry::open(*client_).value();
+  Registration one = registry.announce(instance("a")).value();
+  ASSERT_TRUE(one.wait());
+  const Instant began = BootClock::now();
+  EXPECT_TRUE(one.drain(100ms));
+  EXPECT_GE(BootClock::now() - began, 100ms);
+  const auto view = look_up_service(*client_, {.service = name_}).value();
+  EXPECT_EQ(view->service(name_)->find("a")->instance.status, InstanceStatus::draining);
+  std::stop_source cut_short;
+  cut_short.request_stop();
+  EXPECT_EQ(one.drain(1h, cut_short.get_token()).error().code, Errc::cancelled);
+}
+
 TEST_F(RegistryStoresTest, TheOtherFormsFollow) {
   RegistryOptions options;
   options.forms = {.go_naming_prefix = "services", .skydns_domain = "example.internal"};

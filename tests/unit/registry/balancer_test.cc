@@ -1,6 +1,7 @@
 #include "conclave/registry/balancer.h"
 
 #include <algorithm>
+#include <barrier>
 #include <chrono>
 #include <map>
 #include <memory>
@@ -200,6 +201,45 @@ TEST(Balancer, ThreadsShareTheirCountsWhileInstancesComeAndGo) {
   threads.clear();
   Balancer last({.policy = kLeastLoaded});
   EXPECT_EQ(shares(last, web_at("here"))["b"], 4000);
+}
+
+TEST(Balancer, ThreadsThatShareItShareTheirFailures) {
+  using enum BalancePolicy;
+  for (const BalancePolicy policy : {round_robin, weighted, least_loaded, consistent_hash}) {
+    Balancer balancer({.policy = policy, .avoid_for = std::chrono::hours(1)});
+    const auto view = three();
+    std::barrier all_have_picked(16, [&]() noexcept {
+      balancer.report_failure(view->find("b")->instance);
+    });
+    std::vector<std::jthread> threads;
+    for (int i = 0; i < 16; ++i) {
+      threads.emplace_back([&] {
+        EXPECT_TRUE(shares(balancer, view).contains("b"));
+        all_have_picked.arrive_and_wait();
+        for (const auto& next : {view, three()}) EXPECT_FALSE(shares(balancer, next).contains("b"));
+      });
+    }
+  }
+}
+
+TEST(Balancer, ThreadsThatTakeTurnsKeepOneOrder) {
+  Balancer balancer({.policy = BalancePolicy::round_robin});
+  const auto view = three();
+  std::map<std::string, int> picked;
+  for (int i = 0; i < 30; ++i) std::jthread([&] { ++picked[balancer.pick(view)->id]; }).join();
+  EXPECT_EQ(picked, (std::map<std::string, int>{{"a", 10}, {"b", 10}, {"c", 10}}));
+}
+
+TEST(Balancer, ACopyStartsWithTheFailuresAndIsIndependent) {
+  const auto view = three();
+  std::vector<Balancer> balancers(1);
+  balancers.front().report_failure(view->find("a")->instance);
+  balancers.push_back(balancers.front());
+  EXPECT_FALSE(shares(balancers.back(), view).contains("a"));
+  balancers.back().report_failure(view->find("b")->instance);
+  EXPECT_TRUE(shares(balancers.front(), view).contains("b"));
+  balancers.front() = Balancer();
+  EXPECT_TRUE(shares(balancers.front(), view).contains("a"));
 }
 
 TEST(Balancer, AKeyStaysWhereItIs) {
