@@ -3,6 +3,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -251,8 +252,15 @@ Result<std::vector<Row>> run_registry(Rig& rig) {
   const Result<void> changed_again = services.change(
       std::max<std::int64_t>(changes / 4, 1), rig.parameter("w17-changes-per-second"), after_death);
   if (!changed_again) return changed_again.error();
-  const Result<std::int64_t> left = rig.count(registry::registry_prefix());
+  Result<std::int64_t> left = rig.count(registry::registry_prefix());
   if (!left) return left.error();
+  std::set<std::string> names;
+  for (std::int64_t i = 0; i < instances; ++i) names.insert(service_of(i, instances));
+  for (const std::string& name : names) {
+    const Result<std::int64_t> records = rig.count(registry::service_prefix(name) + "+seen:");
+    if (!records) return records.error();
+    *left -= *records;
+  }
   if (*left != static_cast<std::int64_t>(services.instances())) {
     return failure("W17: the store has " + std::to_string(*left) + " instances");
   }

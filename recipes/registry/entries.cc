@@ -16,6 +16,8 @@ namespace {
 using session::Fields;
 
 constexpr std::string_view kMetadata = "metadata.";
+// No id begins like this in a key, because "+" is encoded there.
+constexpr std::string_view kSeen = "/+seen:";
 constexpr std::string_view kTag = "tag.";
 // Tags are numbered with three digits, so that the order of their names is their own.
 constexpr std::size_t kTagDigits = 3;
@@ -68,6 +70,17 @@ std::string encode_marked(const InstanceOverride& decided, const HostMark& mark)
   return encode(decided) + fields.encode();
 }
 
+Fields location_fields(const Instance& instance, const Origin& origin) {
+  Fields fields;
+  fields.set("address", instance.address);
+  if (!instance.version.empty()) fields.set("version", instance.version);
+  if (!origin.fingerprint.empty()) fields.set("fingerprint", origin.fingerprint);
+  if (!origin.host.empty()) fields.set("host", origin.host);
+  if (instance.runs_at_announcer) fields.set("runs_here", "1");
+  if (origin.has_address) fields.set("own_address", "1");
+  return fields;
+}
+
 }  // namespace
 
 std::string registry_prefix() {
@@ -85,6 +98,9 @@ std::string instance_key(std::string_view service, std::string_view id) {
 std::string override_key(std::string_view service, std::string_view id) {
   return instance_prefix(service, id) + "override";
 }
+std::string presence_key(std::string_view service, std::string_view id) {
+  return override_key(service, id).replace(service_prefix(service).size() - 1, 1, kSeen);
+}
 
 std::vector<Compare> still_registered(const Instance& instance, Incarnation incarnation) {
   const std::string key = instance_key(instance.service, instance.id);
@@ -94,7 +110,7 @@ std::vector<Compare> still_registered(const Instance& instance, Incarnation inca
 }
 
 std::optional<EntryName> parse_key(std::string_view key) {
-  if (!key.starts_with(roots::kServices)) return std::nullopt;
+  if (!key.starts_with(roots::kServices) || key.contains(kSeen)) return std::nullopt;
   key.remove_prefix(roots::kServices.size());
   const std::size_t first = key.find('/');
   if (first == 0 || first == std::string_view::npos) return std::nullopt;
@@ -109,13 +125,17 @@ std::optional<EntryName> parse_key(std::string_view key) {
   };
 }
 
+std::optional<EntryName> parse_presence_key(std::string_view key) {
+  const std::size_t seen = key.find(kSeen);
+  if (seen == std::string_view::npos || !key.ends_with("/override")) return std::nullopt;
+  return parse_key(std::string(key).replace(seen, kSeen.size(), "/"));
+}
+
 std::string encode(const Instance& instance, const Announcer& announcer, const Origin& origin) {
-  Fields fields;
-  fields.set("address", instance.address);
+  Fields fields = location_fields(instance, origin);
   fields.set("status", std::string(name_of(instance.status)));
   fields.set("weight", instance.weight);
   if (!instance.zone.empty()) fields.set("zone", instance.zone);
-  if (!instance.version.empty()) fields.set("version", instance.version);
   for (const auto& [name, value] : instance.metadata) {
     fields.set(std::string(kMetadata) + name, value);
   }
@@ -129,12 +149,12 @@ std::string encode(const Instance& instance, const Announcer& announcer, const O
   if (is_ill && !instance.check_failure.empty()) {
     fields.set("check_failure", as_utf8(instance.check_failure.substr(0, kCheckFailureBytesMax)));
   }
-  if (!origin.fingerprint.empty()) fields.set("fingerprint", origin.fingerprint);
-  if (!origin.host.empty()) fields.set("host", origin.host);
-  if (instance.runs_at_announcer) fields.set("runs_here", "1");
-  if (origin.has_address) fields.set("own_address", "1");
   fields.set("process", std::to_string(announcer.began) + "-" + hex(announcer.nonce));
   return fields.encode();
+}
+
+std::string encode_location(const Instance& instance, const Origin& origin) {
+  return location_fields(instance, origin).encode();
 }
 
 std::string encode(const InstanceOverride& decided) {

@@ -18,6 +18,7 @@ namespace conclave::registry {
 //
 //   +svc/<service>/<id>/instance   an instance, on the lease of the process that announces it
 //   +svc/<service>/<id>/override   what an operator has decided about it, without a lease
+//   +svc/<service>/+seen:<id>/override   its presence record (presence.h), which is no override
 //
 // A value has one "name=value" a line (session/fields.h). An instance has address, status, weight
 // and, if they are not empty, zone, version, metadata.<name> and tag.<number>; an override has
@@ -34,6 +35,7 @@ std::string service_prefix(std::string_view service);
 std::string instance_prefix(std::string_view service, std::string_view id);
 std::string instance_key(std::string_view service, std::string_view id);
 std::string override_key(std::string_view service, std::string_view id);
+std::string presence_key(std::string_view service, std::string_view id);
 // The conditions that hold for as long as the incarnation lasts.
 std::vector<Compare> still_registered(const Instance& instance, Incarnation incarnation);
 
@@ -43,8 +45,10 @@ struct EntryName {
   std::string service{};
   std::string id{};
 };
-// nullopt: the key is none of the above.
+// nullopt: the key is neither an instance nor an override.
 std::optional<EntryName> parse_key(std::string_view key);
+// The instance whose presence record has this key, if any.
+std::optional<EntryName> parse_presence_key(std::string_view key);
 
 // Identifies the process that announces an instance; stored in the field "process" as
 // <began>-<nonce>. If two processes announce the same id, the one that began later owns the key.
@@ -63,6 +67,8 @@ struct Origin {
 };
 
 std::string encode(const Instance& instance, const Announcer& announcer, const Origin& origin = {});
+// Only the fields of that value which say what runs where.
+std::string encode_location(const Instance& instance, const Origin& origin);
 std::string encode(const InstanceOverride& decided);
 
 // Errors: refused; the message names the key and what is wrong with its value.

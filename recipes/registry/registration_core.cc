@@ -6,6 +6,7 @@
 #include "conclave/base/text/format.h"
 #include "conclave/machine/wait_until.h"
 #include "conclave/registry/own_origin.h"
+#include "conclave/registry/presence_machine.h"
 
 namespace conclave::registry {
 namespace {
@@ -20,11 +21,41 @@ Error loss_of(const Instance& instance, const RegistrationStatus& status) {
 
 }  // namespace
 
+class PresenceCore final : public machine::Driver<PresenceCore> {
+ public:
+  PresenceCore(Store& store, const Instance& instance, std::uint64_t seed)
+      : Driver(store), machine_(instance, store.key_namespace(), seed) {}
+  PresenceMachine& machine() { return machine_; }
+  void before_answer() { machine_.on_cluster(store().cluster_id()); }
+  using Driver::run;
+  using Driver::stop;
+
+ private:
+  PresenceMachine machine_;
+};
+
 RegistrationCore::RegistrationCore(Store& store, Instance instance, std::uint64_t nonce,
                                    OtherForms forms)
     : Driver(store),
       machine_(instance, nonce, std::move(forms), own_origin(instance)),
+      presence_(std::make_shared<PresenceCore>(store, instance, nonce)),
       instance_(std::move(instance)) {}
+
+void RegistrationCore::before_answer() {
+  machine_.set_has_presence(presence_->machine().has_written());
+  machine_.on_cluster(executor().now(), store().cluster_id());
+}
+
+void RegistrationCore::update_presence() {
+  const Instance& wanted = machine_.wanted();
+  // The record of a replaced instance belongs to its successor.
+  if ((is_leaving_ || wanted.status == InstanceStatus::draining) && !machine_.is_replaced()) {
+    presence_->machine().remove(executor().now());
+  } else {
+    presence_->machine().keep(executor().now(), wanted, machine_.origin(), standing().incarnation);
+  }
+  presence_->run();
+}
 
 void RegistrationCore::start(LeaseId lease, std::function<void()> done) {
   done_ = std::move(done);
@@ -41,6 +72,7 @@ void RegistrationCore::on_lease(LeaseId lease, std::optional<Error> problem) {
 }
 
 void RegistrationCore::set(Instance instance, std::uint64_t change) {
+  machine_.set_has_presence(presence_->machine().has_written());
   Origin origin = own_origin(instance);
   machine_.set(executor().now(), std::move(instance), change, std::move(origin));
   run();
@@ -53,6 +85,7 @@ void RegistrationCore::step_aside() {
 
 void RegistrationCore::withdraw() {
   is_leaving_ = true;
+  machine_.set_has_presence(presence_->machine().has_written());
   machine_.withdraw(executor().now());
   run();
 }
@@ -87,7 +120,9 @@ void RegistrationCore::async_wait_withdrawn(Instant deadline, Handler<void> done
 }
 
 void RegistrationCore::after_actions() {
+  update_presence();
   if (!machine_.done()) return;
+  presence_->stop();
   stop();
   if (const auto done = std::exchange(done_, nullptr)) done();
 }
@@ -96,6 +131,7 @@ void RegistrationCore::end() {
   is_leaving_ = true;
   // Stopping ends the waits, which then look at the state.
   report({.state = RegistrationState::withdrawn});
+  presence_->stop();
   stop();
 }
 

@@ -3,6 +3,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <stop_token>
@@ -17,7 +18,9 @@
 
 namespace conclave::registry {
 
-// Runs a RegistrationMachine, and lets threads wait for what it reports.
+class PresenceCore;
+
+// Runs a RegistrationMachine and its PresenceMachine, and lets threads wait for what it reports.
 //
 // Threads: the first group of methods from the executor's tasks only, the second from any thread
 // but the executor's.
@@ -53,11 +56,13 @@ class RegistrationCore final : public machine::Driver<RegistrationCore> {
  private:
   friend Driver;
   RegistrationMachine& machine() { return machine_; }
-  void before_answer() { machine_.on_cluster(executor().now(), store().cluster_id()); }
+  void before_answer();
+  void update_presence();
   void report(RegistrationStatus standing);
   void after_actions();
 
   RegistrationMachine machine_;
+  std::shared_ptr<PresenceCore> presence_;
   std::function<void()> done_;
   bool is_leaving_ = false;
   std::atomic<bool> is_withdrawal_announced_ = false;

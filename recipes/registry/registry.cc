@@ -9,6 +9,7 @@
 #include "conclave/registry/entries.h"
 #include "conclave/registry/registry_core.h"
 #include "conclave/session/key_part.h"
+#include "conclave/session/optional_right.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/store/reply.h"
 
@@ -125,7 +126,13 @@ Result<void> Registry::undecide(Store& store, const std::string& service, const 
   const std::string key = registry::override_key(service, id);
   const auto answer = session::commit(store, {.compares = {exists(key)}, .success = {Delete{key}}});
   if (!answer) return answer.error();
-  if (answer->succeeded) return {};
+  // A role that covers only this instance's own keys cannot forget it.
+  const session::ScopedOptionalRight optional;
+  const std::string record = registry::presence_key(service, id);
+  const auto forgotten = session::commit(
+      store, {{exists(record), absent(registry::instance_key(service, id))}, {Delete{record}}});
+  if (!forgotten && forgotten.error().code != Errc::permission_denied) return forgotten.error();
+  if (answer->succeeded || (forgotten && forgotten->succeeded)) return {};
   return Error{Errc::not_found, "nothing was decided about " + service + "/" + id};
 }
 

@@ -78,7 +78,7 @@ class Registry {
   static Result<bool> decide(Store& store, const std::string& service, const std::string& id,
                              const InstanceOverride& decided);
   // Removes the decision about the instance, so that its own status and weight count again.
-  // not_found: there is none.
+  // If the instance is lost, this also forgets it. not_found: there is nothing to remove.
   static Result<void> undecide(Store& store, const std::string& service, const std::string& id);
 
  private:

@@ -7,8 +7,11 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/text/format.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/registry/directory_view.h"
 #include "conclave/registry/entries.h"
+#include "conclave/registry/presence.h"
 #include "conclave/session/summary.h"
 
 namespace conclave {
@@ -17,6 +20,7 @@ struct ServiceRecord {
   std::shared_ptr<const ServiceView> view = std::make_shared<const ServiceView>();
   std::int64_t vacant_since_ms = 0;
   bool is_retired = false;  // The service's last instance was drained before it left.
+  std::vector<registry::LostInstance> lost{};
 };
 
 // Returns a warning if the service has instances with both Consul's default weight (1) and ours
@@ -32,6 +36,23 @@ inline std::string mixed_weights_text(const ServiceView& service) {
   if (light == available.end() || std::ranges::none_of(available, has_default)) return {};
   return "mixes Consul's default weight of 1 with the weight 100, so " + (*light)->instance.id +
          " gets almost no requests; register it with Weights.Passing 100";
+}
+
+inline void add_lost(summary::Summary& out, const std::vector<registry::LostInstance>& lost) {
+  if (lost.empty()) return;
+  constexpr std::size_t kNamedMax = 5;
+  std::string text = "has lost ";
+  for (std::size_t i = 0; i < std::min(lost.size(), kNamedMax); ++i)
+    text += formatted("{}{} on {}", i == 0 ? "" : ", ", lost[i].instance.id, lost[i].host);
+  if (lost.size() > kNamedMax) text += formatted(" and {} more", lost.size() - kNamedMax);
+  const Instance& first = lost.front().instance;
+  out.line.emplace_back(summary::Count{std::ssize(lost), "lost"});
+  out.problem("lost", text + "; to forget an instance: " +
+                          advised_command("override", {first.service, first.id}, {{"--clear"}}));
+  for (const registry::LostInstance& one : lost) {
+    out.findings.back().subjects.push_back(one.instance.id);
+    ++out.findings.back().extent[one.host];
+  }
 }
 
 inline summary::Summary summarize(ServiceRecord service) {
@@ -73,6 +94,7 @@ inline summary::Summary summarize(ServiceRecord service) {
   } else if (!why.empty()) {
     out.notice("starting", "has an instance that is not up yet" + why);
   }
+  add_lost(out, service.lost);
   if (const std::string mixed = mixed_weights_text(*service.view); !mixed.empty())
     out.notice("weights", mixed);
   out.state = std::move(service);

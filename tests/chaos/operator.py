@@ -56,6 +56,7 @@ class Operator:
         members, *ranges = (json.loads(said) for _, said in answers)
         sessions = frozenset((base64.b64decode(key["key"]).decode(), key["lease"])
                              for keys in ranges for key in keys.get("kvs", []) if key.get("lease"))
+        sessions = frozenset(one for one in sessions if "/+seen:" not in one[0])  # presence records are on no session
         term = max(member["Status"]["raftTerm"] for member in members)
         self.site.note(f"the Raft term is {term}, and these keys have a session: {' '.join(sorted(key for key, _ in sessions))}")
         self.site.history.add(self.site.history.cluster_states, ClusterState, term, sessions)

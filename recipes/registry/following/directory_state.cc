@@ -235,6 +235,7 @@ void DirectoryState::put(Instant now, const KeyValue& kv, Origin origin) {
   if (unreadable_.erase(kv.key) > 0) shown_unreadable_.reset();
   const std::optional<EntryName> name = parse_key(kv.key);
   if (!name) {
+    if (parse_presence_key(kv.key)) return;
     unreadable_[kv.key] = "cannot read " + kv.key + ": the registry has no such keys";
     shown_unreadable_.reset();
     return;

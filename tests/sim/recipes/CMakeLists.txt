@@ -9,7 +9,7 @@ conclave_test(lock_break_sim_test SOURCES lock_break_sim_test.cc LINKS recipe_pr
 conclave_use_planted_copies()
 conclave_test(recipes_sim_test
   SOURCES checker.cc handover_test.cc lock_crowd_sim_test.cc lock_modes_sim_test.cc lock_sim_test.cc process.cc shards_restore_test.cc shards_sim_test.cc
-          no_origin.cc registry_checker.cc registry_process.cc registry_sim_test.cc ../../support/registry_lines.cc
+          no_origin.cc presence_sim_test.cc registry_checker.cc registry_process.cc registry_sim_test.cc ../../support/registry_lines.cc
           late_writes_sim_test.cc semaphore_process.cc semaphore_sim_test.cc service_sim_test.cc ../../support/semaphore_checker.cc
   LINKS bug_switches recipe_process conclave_plain_election
   LABELS sim core
@@ -37,7 +37,7 @@ plant_bugs(semaphore semaphore/admission.cc semaphore/admitter.cc semaphore/batc
            semaphore/permit_watches.cc semaphore/shortcuts.cc)
 plant_bugs(registry registry/following/directory_*.cc registry/following/missing_instances.cc
            registry/following/service_trie.cc registry/directory_view.cc registry/entries.cc registry/instance.cc
-           registry/other_forms.cc registry/registration_*.cc registry/registry_core.cc)
+           registry/other_forms.cc registry/presence*.cc registry/registration_*.cc registry/registry_core.cc)
 plant_bugs(shards machine/*.cc shards/assignment.cc shards/shards_*.cc shards/share.cc)
 
 add_test(NAME recipes_sim_long COMMAND recipes_sim_test --gtest_filter=LockSimulation.Holds*)

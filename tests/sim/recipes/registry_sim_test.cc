@@ -192,6 +192,7 @@ class RegistrySimulation final : public Simulation {
   std::set<std::string> addresses_in_store() {
     std::set<std::string> addresses;
     for (const auto& [key, kv] : server.store().keys()) {
+      if (registry::parse_presence_key(key)) continue;
       const auto instance = registry::decode_instance(*registry::parse_key(key), kv);
       if (instance) addresses.insert(instance->address);
     }
@@ -266,6 +267,7 @@ class RegistrySimulation final : public Simulation {
     }
     for (const auto& [key, offer] : wanted) check_registered(key, *offer);
     for (const auto& [key, kv] : server.store().keys()) {
+      if (registry::parse_presence_key(key)) continue;
       const auto name = registry::parse_key(key);
       if (name->kind == registry::EntryName::Kind::instance && !wanted.contains(key) &&
           !came_back(kv)) {
@@ -299,6 +301,10 @@ class RegistrySimulation final : public Simulation {
     if (offer.registration->standing().state != RegistrationState::registered) {
       fail(key + " does not know that it is registered");
     }
+    if (offer.registration->standing().incarnation != Incarnation{kv->create_revision, kv->lease}) {
+      fail(key + " does not know its incarnation");
+    }
+    if (offer.registration->lost().stop_requested()) fail(key + " still counts itself as lost");
   }
 
   void check_observer(ObservingProcess& process) {

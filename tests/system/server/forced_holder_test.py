@@ -43,8 +43,9 @@ class Force(Rig):
         self.server.wait()
 
     def keys(self, word: str) -> set[str]:
-        """Without the limit of a semaphore, which stays for good."""
-        return {key for key in self.output("get", "--prefix", "", "--keys-only").split() if word in key and not key.endswith("/limit")}
+        """Without the limit of a semaphore and the presence record of an instance, which are on no session."""
+        return {key for key in self.output("get", "--prefix", "", "--keys-only").split()
+                if word in key and not key.endswith("/limit") and "/+seen:" not in key}
 
     def setUp(self) -> None:
         super().setUp()

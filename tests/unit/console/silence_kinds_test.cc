@@ -209,6 +209,17 @@ TEST(SilencedKinds, OfServices) {
        {service({down, down})}},
       {Section::services, "no_instance", service({}), {service({starting})}, {service({down})}},
   });
+  // The first letter of an id is its host.
+  const auto lost = [](const Words& ids) {
+    ServiceRecord record;
+    for (const std::string& id : ids) record.lost.push_back({{.id = id}, {}, id.substr(0, 1)});
+    return state_with(Section::services, summarize(std::move(record)));
+  };
+  expect_rule({{Section::services,
+                "lost",
+                lost({"a1", "b1"}),
+                {lost({"b1"})},
+                {lost({"c1"}), lost({"a1", "a2"})}}});
   for (const char* kind : {"missing", "stuck_gateway"}) {
     expect_rule(
         {{Section::services, kind, reported({"a", "b"}), {reported({"b"})}, {reported({"c"})}}});

@@ -433,6 +433,13 @@ void StateCache::decode_service(const std::string& name, std::int64_t now_ms) {
     state_.unreadable[{Section::services, ""}] = directory->unreadable().front();
   }
   ServiceRecord service{directory->service(name)};
+  const std::string prefix = registry::service_prefix(name);
+  std::vector<const KeyValue*> keys;
+  for (auto each = keys_.values.lower_bound(prefix);
+       each != keys_.values.end() && each->first.starts_with(prefix); ++each) {
+    keys.push_back(&each->second);
+  }
+  service.lost = registry::Census(keys, keys_.cluster_id).lost();
   const bool is_empty = service.view->instances().empty();
   const auto* earlier = state_.find<ServiceRecord>(Section::services, name);
   if (earlier != nullptr && service.view->available().empty()) {
@@ -442,7 +449,8 @@ void StateCache::decode_service(const std::string& name, std::int64_t now_ms) {
   }
   if (!is_empty) withdrawn_.erase(name);
   service.is_retired = withdrawn_.contains(name) && !is_expected(Section::services, name);
-  if (!is_empty || is_retained(Section::services, name, service.vacant_since_ms, now_ms)) {
+  if (!is_empty || !service.lost.empty() ||
+      is_retained(Section::services, name, service.vacant_since_ms, now_ms)) {
     state_[Section::services][name] = summarize(std::move(service));
   } else {
     state_[Section::services].erase(name);

@@ -102,7 +102,8 @@ void RegistryClients::stop() {
 
 void RegistryClients::check_end() const {
   for (const auto& [key, kv] : registry_at(cluster_, cluster_.ledger().revision())) {
-    cluster_.trace().violation(key, " was left behind");
+    // The presence record of a crashed process is meant to stay.
+    if (!registry::parse_presence_key(key)) cluster_.trace().violation(key, " was left behind");
   }
   for (DirectoryProcess* directory : directories_) {
     if (!directory->executor().crashed()) directory->check_complete();

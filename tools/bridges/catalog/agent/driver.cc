@@ -5,6 +5,7 @@
 #include <exception>
 #include <map>
 #include <mutex>
+#include <ranges>
 #include <set>
 #include <span>
 #include <stop_token>
@@ -26,6 +27,7 @@
 #include "conclave/registry/registry_core.h"
 #include "conclave/runner/permit/state_directory.h"
 #include "conclave/runner/rollout/own_address.h"
+#include "conclave/session/optional_right.h"
 #include "conclave/session/queue.h"
 #include "conclave/session/store_calls.h"
 
@@ -81,6 +83,14 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
     probes_stop_.request_stop();
     // Otherwise the end of the client would revoke the lease.
     executor_.post([registry = std::move(registry_)] { registry->abandon(); });
+    // The instances stay for a restart of the agent. If none follows, they are not lost.
+    const session::ScopedOptionalRight optional;
+    for (const auto& some : std::views::keys(registrations_) | std::views::chunk(kReadsInTxn)) {
+      Txn txn;
+      for (const auto& [service, id] : some)
+        txn.success.emplace_back(Delete{registry::presence_key(service, id)});
+      if (!session::commit(store_, std::move(txn), std::chrono::seconds(1))) break;
+    }
   }
 
   Result<void> begin() {

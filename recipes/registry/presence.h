@@ -1,0 +1,51 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "conclave/registry/entries.h"
+
+// An instance's key ends with its process, and so cannot say that the instance is lost. Its
+// presence record can: it is on a lease of a day, and only a drain removes it earlier. KEYS.md has
+// the format. All functions are pure.
+namespace conclave::registry {
+
+struct Presence {
+  std::string instance{};  // see encode_location()
+  std::int64_t size = 0;   // how many instances of the service it has last counted; 0: unknown
+
+  // The record is valid only in this cluster, and on this lease. So neither a backup nor a mirror
+  // brings along instances that then seem lost.
+  std::string encode(std::uint64_t cluster_id, LeaseId lease) const;
+  static Presence of(const KeyValue& record);
+};
+
+struct LostInstance {
+  Instance instance{};
+  Origin origin{};
+  std::string host{};  // the name of its host if that is known, or else the host of its address
+};
+
+// What the keys of one service say about its losses.
+struct Census {
+  // `keys` are sorted, and must outlive the census.
+  Census(std::span<const KeyValue* const> keys, std::uint64_t cluster_id);
+
+  // A vanished instance is lost until the service has the size in its record, or `former_size`.
+  bool is_lost(const KeyValue& record) const;
+  std::vector<LostInstance> lost() const;
+  // Whether the record of a vanished instance is of no more use.
+  bool is_obsolete(const KeyValue& record) const;
+
+  std::int64_t size = 0;  // the instances that are registered, and not draining
+  // The records of instances that are not registered, and that no override has taken out.
+  std::vector<const KeyValue*> vanished{};
+  std::int64_t former_size = 0;  // before the first of them vanished
+  // The largest size in the record of a registered instance. One that is above `size` may be dead
+  // already, and has counted both a vanished instance and its replacement.
+  std::int64_t largest_count = 0;
+};
+
+}  // namespace conclave::registry
