@@ -66,6 +66,24 @@ void Caches::await_change(const Call& call, const std::string& name, const KeyVi
   });
 }
 
+Result<void> Caches::sync(const Call& call, Request& request) {
+  const std::string name = request.needed_text("name");
+  if (Result<void> good = request.check(); !good) return good;
+  if (!followed_.contains(name)) return Error{Errc::unavailable, "the keys have not been read yet"};
+  const auto reply = [=, this](const Result<KeyView>& synced) {
+    if (!synced) return calls_.answer(call, synced.error());
+    if (!followed_.contains(name)) return answer(call, name, std::nullopt);
+    const auto& [first_version, last] = *followed_.at(name).sent.rbegin();
+    // If a key has changed since the last reply, the request that the program keeps waiting ends.
+    const bool is_sent = followed_.at(name).cache.view().changes_since(last.view).empty();
+    calls_.answer(call, Json{{"version", is_sent ? first_version : last.last_version + 1}});
+  };
+  followed_.at(name).cache.async_sync(
+      {call.stop, calls_.request_deadline()},
+      [=, this](const auto& synced) { calls_.executor().post([=] { reply(synced); }); });
+  return {};
+}
+
 Result<void> Caches::close(const Call& call, Request& request) {
   const std::string name = request.needed_text("name");
   if (Result<void> good = request.check(); !good) return good;

@@ -16,8 +16,9 @@ class Caches {
  public:
   explicit Caches(Calls& calls) : calls_(calls) {}
 
-  // These handle `cache` and `close_cache`. On an error, the caller must send the reply.
+  // These handle `cache`, `sync_cache` and `close_cache`. The caller must send any error.
   Result<void> read(const Call& call, Request& request);
+  Result<void> sync(const Call& call, Request& request);
   Result<void> close(const Call& call, Request& request);
 
  private:

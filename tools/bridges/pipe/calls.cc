@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <thread>
 #include <utility>
 #include <variant>
 
@@ -12,6 +13,12 @@ namespace conclave::pipe_bridge {
 
 Json json_of(const Error& error) {
   return {{"code", std::string(name_of(error.code))}, {"message", abridged_message(error.message)}};
+}
+
+Json guard_of(const std::vector<Compare>& still_registered) {
+  Json guard = Json::array({still_registered.front().key});
+  for (const Compare& each : still_registered) guard += static_cast<std::uint64_t>(each.number);
+  return guard;
 }
 
 std::vector<std::string> Calls::reader_endpoints() const {
@@ -140,6 +147,19 @@ void Calls::run_blocking(std::function<Executor::Task()> work) {
       then();
     });
   });
+}
+
+Result<void> Calls::run_waiting(std::function<Executor::Task()> work) {
+  const auto thread = std::make_shared<std::thread>();
+  // The loop thread gets all that `work` owns, whose destructors could otherwise wait for it.
+  auto run = [this, thread, work = std::move(work)]() mutable {
+    Executor::Task then = work();
+    executor().post([then = std::move(then), thread, owned = std::exchange(work, nullptr)] {
+      thread->join();
+      then();
+    });
+  };
+  return try_to_start([&] { *thread = std::thread(std::move(run)); });
 }
 
 void Calls::join_workers() {

@@ -26,6 +26,8 @@ struct Call {
 };
 
 Json json_of(const Error& error);
+// The field `guard`, from the conditions that an instance is still registered.
+Json guard_of(const std::vector<Compare>& still_registered);
 
 // Holds what all operations share: the client, the output, and the requests that have not been
 // answered yet.
@@ -72,6 +74,8 @@ class Calls {
   // Runs `work` on a worker thread, and then runs the task that `work` returns on the loop thread.
   // Use this for the few library calls that have no asynchronous form.
   void run_blocking(std::function<Executor::Task()> work);
+  // The same on a thread of its own, for work that may wait for hours.
+  Result<void> run_waiting(std::function<Executor::Task()> work);
   // Stops the worker threads. Call this on the main thread, once no more requests can arrive.
   void join_workers();
 

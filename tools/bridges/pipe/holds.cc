@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <climits>
 #include <cstddef>
 #include <ranges>
 #include <thread>
@@ -16,6 +17,7 @@
 #include "conclave/machine/actions.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/process_tree.h"
+#include "conclave/runner/supervisor/outer_holds.h"
 #include "conclave/runner/supervisor/wait_machine.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/semaphore.h"
@@ -124,7 +126,48 @@ Result<void> Holds::lock(Call& call, Request& request) {
     mutex.async_acquire(std::move(wait), std::move(locked));
   };
   if (Result<void> good = note_queue(call.name); !good) return good;
-  return acquire(call, request, "the lock ", attempt);
+  return acquire(call, request, "the lock ", unless_nested({call.name}, shared, attempt));
+}
+
+Result<void> Holds::lock_all(Call& call, Request& request) {
+  const std::vector<std::string> names = request.texts("names");
+  const MultiMutexOptions options{request.text("label").value_or(""), request.flag("shared")};
+  if (names.empty()) return Error{Errc::invalid_argument, "names must list at least one lock"};
+  for (const std::string& name : names) {
+    if (Result<void> good = calls_.options().check_name(name); !good) return good;
+    if (Result<void> good = note_queue(name); !good) return good;
+  }
+  call.name = names.front();
+  const auto attempt = [names, options](Session& session, AsyncOptions wait, Handler<Handle> done) {
+    MultiMutex(session, names, options)
+        .async_acquire(std::move(wait), converting<MultiLock>(std::move(done)));
+  };
+  return acquire(call, request, "the locks that include ",
+                 unless_nested(names, options.shared, attempt));
+}
+
+Result<void> Holds::once(Call& call, Request& request) {
+  call.name = request.needed_text("name");
+  const Duration every = request.duration("every_ms").value_or(Duration(0));
+  OnceOptions options{.every = std::chrono::floor<std::chrono::milliseconds>(every),
+                      .standby = request.flag("standby"),
+                      .label = request.text("label").value_or("")};
+  if (const auto attempts = request.number("attempts"))
+    options.attempts = static_cast<int>(std::min<std::int64_t>(*attempts, INT_MAX));
+  const bool on_schedule = request.flag("on_schedule");
+  if (!on_schedule) options.asked_at = std::chrono::system_clock::now();
+  if (Result<void> good = Once::check(call.name, options); !good) return good;
+  const auto attempt = [=, this](Session& session, const AsyncOptions& wait,
+                                 const Handler<Handle>& done) {
+    // `done` keeps the session alive.
+    const Result<void> started = calls_.run_waiting([=, &session]() -> Executor::Task {
+      auto run = std::make_shared<Result<HeldRun>>(
+          begin_job(session, call.name, options, on_schedule, wait));
+      return [run, done] { converting<HeldRun>(done)(std::move(*run)); };
+    });
+    if (!started) done(Error{Errc::unavailable, started.error().message});
+  };
+  return acquire(call, request, "the job ", attempt);
 }
 
 Result<void> Holds::campaign(Call& call, Request& request) {
@@ -135,7 +178,7 @@ Result<void> Holds::campaign(Call& call, Request& request) {
         .async_campaign(value, std::move(wait), converting<Leadership>(std::move(done)));
   };
   if (Result<void> good = note_queue(call.name); !good) return good;
-  return acquire(call, request, "the leadership of ", attempt);
+  return acquire(call, request, "the leadership of ", unless_nested({call.name}, false, attempt));
 }
 
 Result<void> Holds::note_queue(const std::string& name) {
@@ -188,31 +231,59 @@ Result<void> Holds::semaphore(Call& call, Request& request) {
       return [got, admitted] { admitted(std::move(*got)); };
     });
   };
-  const std::optional<std::int64_t> own_weight = request.number("own_weight");
-  const Attempt checked = own_weight
-                              ? unless_own_weight_blocks(call.name, *own_weight, weight, attempt)
-                              : Attempt(attempt);
+  const std::int64_t own_weight = request.number("own_weight").value_or(0);
+  const Attempt checked = unless_own_weight_blocks(call.name, own_weight, weight, attempt);
   if (!run) return acquire(call, request, "a permit of ", checked);
   const semaphore::Keys keys(call.name);
   return acquire(call, request, "a permit of ", checked, {keys.run(*run), keys.checkpoint(*run)});
 }
 
-// The stored limit decides, and it may differ from the one in the request.
-Holds::Attempt Holds::unless_own_weight_blocks(const std::string& name, std::int64_t own_weight,
-                                               std::int64_t weight, Attempt attempt) {
-  return [this, name, own_weight, weight, attempt = std::move(attempt)](
+Holds::Attempt Holds::after_check(std::function<Result<void>()> check, Attempt attempt) {
+  return [this, check = std::move(check), attempt = std::move(attempt)](
              Session& session, const AsyncOptions& wait, const Handler<Handle>& done) {
+    if (wait.deadline) return attempt(session, wait, done);
     // `done` keeps the session alive.
-    calls_.run_blocking([=, this, &session]() -> Executor::Task {
-      return [=, &session, state = Semaphore::status(calls_.client(), name)] {
-        if (!state || state->limit.total_weight() - own_weight >= weight)
-          return attempt(session, wait, done);
-        done(Error{Errc::invalid_argument,
-                   formatted("the caller would wait for its own permit, because the limit is {}",
-                             state->limit.total_weight())});
+    calls_.run_blocking([=, &session]() -> Executor::Task {
+      return [=, &session, good = check()] {
+        good ? attempt(session, wait, done) : done(good.error());
       };
     });
   };
+}
+
+Holds::Attempt Holds::unless_nested(const std::vector<std::string>& names, bool shared,
+                                    Attempt attempt) {
+  if (!runner::has_outer_holds()) return attempt;
+  const auto check = [this, names, shared]() -> Result<void> {
+    for (const std::string& name : names) {
+      const Result<QueueState> queue = Mutex::list(calls_.client(), name);
+      if (!queue || (shared && std::ranges::all_of(queue->contenders, &Contender::shared)))
+        continue;
+      if (std::ranges::any_of(queue->contenders, runner::is_outer_hold, &Contender::key))
+        return Error{Errc::invalid_argument,
+                     "this program runs under a command that holds " + name};
+    }
+    return {};
+  };
+  return after_check(check, std::move(attempt));
+}
+
+// The stored limit decides, and it may differ from the one in the request.
+Holds::Attempt Holds::unless_own_weight_blocks(const std::string& name, std::int64_t own_weight,
+                                               std::int64_t weight, Attempt attempt) {
+  if (own_weight == 0 && !runner::has_outer_holds()) return attempt;
+  const auto check = [=, this]() -> Result<void> {
+    const Result<SemaphoreState> state = Semaphore::status(calls_.client(), name);
+    if (!state) return {};
+    std::int64_t own = own_weight;
+    for (const PermitHolder& each : state->holders)
+      own += runner::is_outer_hold(each.key) ? each.weight : 0;
+    if (own == 0 || state->limit.total_weight() - own >= weight) return {};
+    return Error{Errc::invalid_argument,
+                 formatted("the caller would wait for its own permit, because the limit is {}",
+                           state->limit.total_weight())};
+  };
+  return after_check(check, std::move(attempt));
 }
 
 Result<void> Holds::take(Call& call, Request& request) {
@@ -388,6 +459,9 @@ void Holds::keep(const Wait& wait, Hold hold) {
                                         return Json{{"fence", turn.fence().revision}};
                                       }},
                            *hold.handle);
+  if (const auto* held = std::get_if<HeldRun>(hold.handle.get()))
+    answer.update(
+        {{"attempt", held->run.record().attempt}, {"tick_ms", held->run.record().tick_ms}});
   if (!hold.run_keys.empty()) answer["taken_up"] = std::get<Permit>(*hold.handle).taken_up();
   answer["valid_until_ns"] = session_->valid_until().time_since_epoch().count();
   if (guarded_ != 0 && !wait.leaves_running) {
@@ -558,6 +632,15 @@ void Holds::use_hold(const Call& call, Hold& hold, std::function<Result<Json>(Ki
   });
 }
 
+template <class End>
+bool Holds::end_if_run(const Call& call, RequestId id, End end) {
+  const bool is_job = std::holds_alternative<HeldRun>(*held_.at(id).handle);
+  if (!is_job && held_.at(id).run_keys.empty()) return false;
+  Hold hold = std::move(held_.extract(id).mapped());
+  is_job ? use_hold<HeldRun>(call, hold, end) : use_hold<Permit>(call, hold, end);
+  return true;
+}
+
 Result<void> Holds::access_checkpoint(const Call& call, Request& request) {
   const RequestId id = request.needed_number("while");
   std::optional<std::string> bytes;
@@ -594,11 +677,8 @@ void Holds::release(const Call& call, RequestId id, const std::string& outcome,
     return outcome == "failed" ? held->async_fail(std::move(reason), {}, ended)
                                : held->commit({}, ended);
   }
-  if (!held_.at(id).run_keys.empty()) {
-    return use_hold<Permit>(call, held_.extract(id).mapped(), [outcome](Permit& permit) {
-      return empty_answer(end_run(permit, outcome));
-    });
-  }
+  const auto end_it = [outcome](auto& held) { return empty_answer(end_run(held, outcome)); };
+  if (end_if_run(call, id, end_it)) return;
   give_back(id, [this, call](const Result<void>& end) {
     // If an outage ends the session during the release, all work was still done under the hold.
     const bool was_held = end || end.error().reason == ErrorReason::renewal_overdue;
@@ -624,19 +704,16 @@ Result<void> Holds::commit_and_release(const Call& call, Request& request) {
   for (const std::string& key : deletes) writes.success.emplace_back(Delete{.key = key});
   for (const Op& write : writes.success) last->then(write);
   keys.append_range(deletes);
-  if (!held_.at(id).run_keys.empty()) {
-    // The run ends together with the write, so no successor repeats that if the release fails.
-    for (const std::string& key : held_.at(id).run_keys) last->then(Delete{.key = key});
-    use_hold<Permit>(
-        call, held_.extract(id).mapped(), [this, keys, last = *std::move(last)](Permit& permit) {
-          const Result<TxnResult> done =
-              permit.valid() ? last.commit()
-                             : Error{Errc::not_held, "the permit is lost; nothing was written"};
-          static_cast<void>(end_run(permit, done ? "finished" : ""));
-          return done ? Result<Json>(calls_.changes_of(keys, *done)) : done.error();
-        });
-    return {};
-  }
+  // A permit's run ends with the write, so no successor repeats that if the release fails.
+  for (const std::string& key : held_.at(id).run_keys) last->then(Delete{.key = key});
+  const auto commit_and_end = [this, keys, last = *last](auto& held) {
+    const Result<TxnResult> done =
+        held.valid() ? last.commit()
+                     : Error{Errc::not_held, "the hold is lost; nothing was written"};
+    static_cast<void>(end_run(held, done ? "finished" : ""));
+    return done ? Result<Json>(calls_.changes_of(keys, *done)) : done.error();
+  };
+  if (end_if_run(call, id, commit_and_end)) return {};
   const auto handle = held_.extract(id).mapped().handle;
   const auto answer = [this, call, handle, keys](const Result<TxnResult>& done) {
     calls_.answer(call, done ? Result<Json>(calls_.changes_of(keys, *done)) : done.error());

@@ -14,9 +14,11 @@
 #include <sys/types.h>
 
 #include "conclave/election/election.h"
+#include "conclave/lock/multi_mutex.h"
 #include "conclave/lock/shared_mutex.h"
 #include "conclave/machine/wait_list.h"
 #include "conclave/pipe/calls.h"
+#include "conclave/pipe/jobs.h"
 #include "conclave/pipe/subprocesses.h"
 #include "conclave/pipe/tasks.h"
 #include "conclave/semaphore/permit.h"
@@ -26,14 +28,16 @@ namespace conclave::pipe_bridge {
 
 SessionOptions session_options(const ServeOptions& options);
 
-// Manages the program's holds: its locks, leaderships, permits and tasks. A hold's id is that of
-// the request that acquired it. All holds share one session. A lost session is reopened on demand.
+// Manages the program's holds: its locks, leaderships, permits, tasks and runs of jobs. A hold's id
+// is that of the request that acquired it. All holds share one session, which is opened on demand.
 class Holds {
  public:
   explicit Holds(Calls& calls);
 
   // These handle the operations of the same names. On an error, the caller must send the reply.
   Result<void> lock(Call& call, Request& request);
+  Result<void> lock_all(Call& call, Request& request);
+  Result<void> once(Call& call, Request& request);
   Result<void> campaign(Call& call, Request& request);
   Result<void> semaphore(Call& call, Request& request);
   Result<void> take(Call& call, Request& request);
@@ -75,7 +79,7 @@ class Holds {
   void close_workers() { workers_.close(); }
 
  private:
-  using Handle = std::variant<ReadWriteLock, Leadership, Permit, HeldTask>;
+  using Handle = std::variant<ReadWriteLock, MultiLock, Leadership, Permit, HeldTask, HeldRun>;
   // A function that tries to acquire a hold. If the deadline has passed, it tries without waiting.
   using Attempt = std::function<void(Session&, AsyncOptions, Handler<Handle>)>;
   struct Wait;
@@ -102,6 +106,10 @@ class Holds {
   void fail(const Wait& wait, Error error);
   void keep(const Wait& wait, Hold hold);
   HeldTask* task(RequestId id) const { return std::get_if<HeldTask>(held_.at(id).handle.get()); }
+  // These keep an endless wait from waiting for a hold of the caller, or of a command such as
+  // `conclave lock` under which the program runs. `check` may block.
+  Attempt after_check(std::function<Result<void>()> check, Attempt attempt);
+  Attempt unless_nested(const std::vector<std::string>& names, bool shared, Attempt attempt);
   Attempt unless_own_weight_blocks(const std::string& name, std::int64_t own_weight,
                                    std::int64_t weight, Attempt attempt);
   void expect_heartbeat(Hold& hold);
@@ -113,6 +121,9 @@ class Holds {
   // request order, so an older checkpoint cannot overwrite a newer one.
   template <class Kind>
   void use_hold(const Call& call, Hold& hold, std::function<Result<Json>(Kind&)> work);
+  // If hold `id` is a run, of a job or under a permit, gives it up to `end` as use_hold() does.
+  template <class End>
+  bool end_if_run(const Call& call, RequestId id, End end);
 
   Calls& calls_;
   std::shared_ptr<Session> session_;

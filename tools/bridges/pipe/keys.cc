@@ -14,7 +14,9 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/overloaded.h"
 #include "conclave/base/text/base64.h"
+#include "conclave/machine/actions.h"
 #include "conclave/machine/wait_list.h"
+#include "conclave/registry/entries.h"
 #include "conclave/session/turn/claim_machine.h"
 
 namespace conclave::pipe_bridge {
@@ -36,10 +38,9 @@ Result<Json> answer_of(const Result<TxnResult>& done) {
 
 // Sends the transaction, under the hold if there is one. It is never cancelled, so that a write
 // ends before the locks are released.
-void send_txn(Calls& calls, const Holds& holds, std::optional<RequestId> hold, Txn txn,
-              Handler<TxnResult> done) {
+void send_txn(Calls& calls, const While& hold, Txn txn, Handler<TxnResult> done) {
   if (!hold) return calls.client().async_txn(std::move(txn), {}, std::move(done));
-  Result<GuardedTxn> guarded = holds.txn(*hold);
+  Result<GuardedTxn> guarded = hold();
   if (!guarded) return done(guarded.error());
   for (Compare& compare : txn.compares) guarded->when(std::move(compare));
   for (Op& operation : txn.success) guarded->then(std::move(operation));
@@ -53,6 +54,14 @@ Get get_of_prefix(const std::string& prefix) {
 // Adds the condition that an element of the list `conditions` describes.
 Result<void> add_condition(Request& condition, Txn& txn) {
   std::string key = condition.needed_bytes("key");
+  if (const auto numbers = condition.numbers("incarnation"); !numbers.empty()) {
+    const std::optional<registry::EntryName> name = registry::parse_key(key);
+    if (!name || numbers.size() != 2)
+      return Error{Errc::invalid_argument, key + " is no registered instance"};
+    txn.compares.append_range(
+        registry::still_registered({name->service, name->id}, {numbers[0], numbers[1]}));
+    return condition.check();
+  }
   const std::optional<std::int64_t> revision = condition.number("revision");
   txn.compares.push_back(revision ? modified_at(std::move(key), *revision)
                                   : value_is(std::move(key), condition.needed_bytes("value")));
@@ -92,12 +101,13 @@ std::vector<Put*> attached_puts(Txn& txn) {
 
 }  // namespace
 
-Result<void> access_key(Calls& calls, Holds& holds, const Call& call, Request& request) {
+Result<void> access_key(Calls& calls, Holds& holds, const While& hold, const Call& call,
+                        Request& request) {
   const std::string key = request.needed_text("key");
   Op operation = Get{.key = key};
   if (call.op == "put") operation = Put{.key = key, .value = request.needed_bytes("value")};
   if (call.op == "delete") operation = Delete{.key = key};
-  const std::optional<RequestId> hold = request.number("while");
+  const std::optional<Duration> ttl = call.op == "put" ? request.duration("ttl_ms") : std::nullopt;
   if (Result<void> good = request.check(); !good) return good;
   const auto done = [&calls, &holds, call, key](const Result<TxnResult>& result) {
     Result<Json> answer = answer_of(result);
@@ -107,16 +117,30 @@ Result<void> access_key(Calls& calls, Holds& holds, const Call& call, Request& r
     }
     calls.answer(call, std::move(answer));
   };
-  send_txn(calls, holds, hold, {.success = {std::move(operation)}}, done);
+  if (!ttl) {
+    send_txn(calls, hold, {.success = {std::move(operation)}}, done);
+    return {};
+  }
+  if (*ttl == Duration(0)) return Error{Errc::invalid_argument, "ttl must be above 0"};
+  if (Result<void> good = holds.check_attachment(key); !good) return good;
+  const auto send = [&calls, hold, done, put = std::get<Put>(std::move(operation))](
+                        const Result<Grant>& grant) mutable {
+    // Even if the fate of the lease is unknown, the caller has written nothing.
+    if (!grant && machine::is_transient(grant.error().code))
+      return done(Error{Errc::unavailable, grant.error().message});
+    if (!grant) return done(grant.error());
+    put.lease = grant->id;
+    send_txn(calls, hold, {.success = {std::move(put)}}, done);
+  };
+  calls.client().store().grant(*ttl, 0, calls.request_deadline(), send);
   return {};
 }
 
-Result<void> read_keys(Calls& calls, const Holds& holds, const Call& call, Request& request) {
+Result<void> read_keys(Calls& calls, const While& hold, const Call& call, Request& request) {
   const std::string key = request.needed_bytes("key");
   const Get get = request.flag("prefix") ? get_of_prefix(key) : Get{.key = key};
-  const std::optional<RequestId> hold = request.number("while");
   if (Result<void> good = request.check(); !good) return good;
-  send_txn(calls, holds, hold, {.success = {get}}, [&calls, call](Result<TxnResult> done) {
+  send_txn(calls, hold, {.success = {get}}, [&calls, call](Result<TxnResult> done) {
     if (!done) return calls.answer(call, done.error());
     if (done->results.size() != 1 || !std::holds_alternative<GetResult>(done->results.front()))
       return calls.answer(call, session::malformed_answer());
@@ -134,10 +158,10 @@ Result<void> read_keys(Calls& calls, const Holds& holds, const Call& call, Reque
   return {};
 }
 
-Result<void> commit_keys(Calls& calls, Holds& holds, const Call& call, Request& request) {
+Result<void> commit_keys(Calls& calls, Holds& holds, const While& hold, const Call& call,
+                         Request& request) {
   std::vector<Request> conditions = request.objects("conditions");
   std::vector<Request> changes = request.objects("changes");
-  const std::optional<RequestId> hold = request.number("while");
   if (Result<void> good = request.check(); !good) return good;
   const auto txn = std::make_shared<Txn>();
   std::vector<std::string> keys;
@@ -164,10 +188,10 @@ Result<void> commit_keys(Calls& calls, Holds& holds, const Call& call, Request& 
     result["committed"] = done->succeeded;
     calls.answer(call, std::move(result));
   };
-  const auto send = [&calls, &holds, hold, txn, answer](const Result<LeaseId>& lease) {
+  const auto send = [&calls, hold, txn, answer](const Result<LeaseId>& lease) {
     if (!lease) return answer(lease.error());
     for (Put* put : attached_puts(*txn)) put->lease = *lease;
-    send_txn(calls, holds, hold, *txn, answer);
+    send_txn(calls, hold, *txn, answer);
   };
   if (attached_puts(*txn).empty()) {
     send(LeaseId{0});

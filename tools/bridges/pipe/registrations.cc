@@ -108,9 +108,9 @@ void Registrations::answer_when_stored(const Call& call, RequestId id) {
     if (!stored && stored.error().code == Errc::timed_out) {
       calls_.output().warn(stored.error().message);
     }
-    const RegistrationState state = found->second.registration.state();
-    found->second.reported = state;
-    calls_.answer(call, Json{{"state", word_for(state)}});
+    if (call.id != id) report_states();
+    update(found->second);
+    calls_.answer(call, found->second.reported);
   };
   announced_.at(id).registration.async_wait(
       {.stop = call.stop, .deadline = calls_.request_deadline()}, answer);
@@ -123,11 +123,24 @@ void Registrations::withdraw(const Call& call, RequestId id) {
   announced_.erase(id);
 }
 
+bool Registrations::update(Announced& announced) {
+  const Registration& registration = announced.registration;
+  const Json state{{"state", word_for(registration.state())},
+                   {"lost", registration.why_lost().has_value()},
+                   {"guard", guard_of(registration.still_registered())}};
+  if (std::exchange(announced.reported, state) == state) return false;
+  // A loss must not wait for the next tick, by which the instance may be back.
+  announced.on_lost = std::make_unique<std::stop_callback<Executor::Task>>(
+      registration.lost(), [this] { calls_.executor().post([this] { report_states(); }); });
+  return true;
+}
+
 void Registrations::report_states() {
   for (auto& [id, announced] : announced_) {
-    const RegistrationState state = announced.registration.state();
-    if (!announced.reported || std::exchange(announced.reported, state) == state) continue;
-    calls_.output().send({{"event", "state"}, {"of", id}, {"state", word_for(state)}});
+    if (announced.reported.is_null() || !update(announced)) continue;
+    Json event = announced.reported;
+    event.update({{"event", "state"}, {"of", id}});
+    calls_.output().send(event);
   }
 }
 

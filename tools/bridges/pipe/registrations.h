@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <optional>
 
 #include "conclave/pipe/calls.h"
@@ -30,9 +31,12 @@ class Registrations {
  private:
   struct Announced {
     Registration registration;
-    std::optional<RegistrationState> reported{};  // the state last sent to the program, if any
+    Json reported{};  // the state last sent to the program, or null
+    std::unique_ptr<std::stop_callback<Executor::Task>> on_lost{};
   };
 
+  // Returns whether `reported` has changed.
+  bool update(Announced& announced);
   void answer_when_stored(const Call& call, RequestId id);
 
   Calls& calls_;

@@ -33,6 +33,7 @@
 #include "conclave/pipe/services.h"
 #include "conclave/pipe/shards.h"
 #include "conclave/pipe/tasks.h"
+#include "conclave/semaphore/semaphore.h"
 #include "conclave/session/holder_pid.h"
 
 namespace conclave::pipe_bridge {
@@ -151,6 +152,9 @@ class Server {
   Result<void> begin(Call& call, Request& request) {
     const std::string& op = call.op;
     if (op == "lock") return holds_.lock(call, request);
+    if (op == "lock_all") return holds_.lock_all(call, request);
+    if (op == "once") return holds_.once(call, request);
+    if (op == "set_limit") return set_limit(call, request);
     if (op == "release") return release(call, request);
     if (op == "commit_and_release") return holds_.commit_and_release(call, request);
     if (op == "campaign") return holds_.campaign(call, request);
@@ -182,19 +186,42 @@ class Server {
     if (op == "give_back") return shards_.give_back(call, request);
     if (op == "locks") return read_locks(calls_, call, request);
     if (op == "break") return break_lock(calls_, call, request);
-    if (op == "read") return read_keys(calls_, holds_, call, request);
-    if (op == "commit") return commit_keys(calls_, holds_, call, request);
+    if (op == "read") return read_keys(calls_, hold_of(request), call, request);
+    if (op == "commit") return commit_keys(calls_, holds_, hold_of(request), call, request);
     if (op == "await_change") return await_key_change(calls_, call, request);
     if (op == "cache") return caches_.read(call, request);
+    if (op == "sync_cache") return caches_.sync(call, request);
     if (op == "close_cache") return caches_.close(call, request);
     if (op == "log") return events_.subscribe(calls_, call, request);
     if (op == "report_changes") return calls_.report_changes(call, request);
     if (op == "set_endpoints") return set_endpoints(call, request);
     if (op == "counters") return read_counters(calls_, call, request);
     if (op == "get" || op == "put" || op == "delete") {
-      return access_key(calls_, holds_, call, request);
+      return access_key(calls_, holds_, hold_of(request), call, request);
     }
     return Error{Errc::invalid_argument, "op must name an operation, such as \"lock\""};
+  }
+
+  While hold_of(Request& request) {
+    const std::optional<RequestId> id = request.number("while");
+    if (!id) return nullptr;
+    if (const std::optional<std::int64_t> number = request.number("shard")) {
+      const OwnedShard shard{*number, {request.needed_number("fence")}};
+      return [this, id = *id, shard] { return shards_.txn(id, shard); };
+    }
+    return [this, id = *id] { return holds_.txn(id); };
+  }
+
+  Result<void> set_limit(Call& call, Request& request) {
+    call.name = request.needed_text("name");
+    const SemaphoreLimit limit{.total = {request.needed_number("limit")}};
+    if (Result<void> good = request.check(); !good) return good;
+    calls_.run_blocking([this, call, limit]() -> Executor::Task {
+      return [this, call, set = Semaphore::set_limit(calls_.client(), call.name, limit)] {
+        calls_.answer(call, set ? Result<Json>(Json::object()) : set.error());
+      };
+    });
+    return {};
   }
 
   Result<void> release(const Call& call, Request& request) {

@@ -42,9 +42,15 @@ DirectoryOptions directory_options_of(const Call& call, Request& request) {
 
 Json json_of_instance(const KnownInstance& known) {
   const Instance& instance = known.instance;
-  return {{"id", instance.id},     {"address", instance.address}, {"weight", instance.weight},
-          {"zone", instance.zone}, {"version", instance.version}, {"metadata", instance.metadata},
-          {"tags", instance.tags}, {"missing", known.missing}};
+  return {{"id", instance.id},
+          {"address", instance.address},
+          {"weight", instance.weight},
+          {"zone", instance.zone},
+          {"version", instance.version},
+          {"metadata", instance.metadata},
+          {"tags", instance.tags},
+          {"missing", known.missing},
+          {"guard", guard_of(known.still_registered())}};
 }
 
 }  // namespace

@@ -54,4 +54,10 @@ Result<void> Shards::give_back(const Call& call, Request& request) {
   return {};
 }
 
+Result<GuardedTxn> Shards::txn(RequestId id, const OwnedShard& shard) const {
+  if (!members_.contains(id))
+    return Error{Errc::not_held, "the shard is lost; nothing was written"};
+  return members_.at(id).txn(shard);
+}
+
 }  // namespace conclave::pipe_bridge

@@ -17,6 +17,8 @@ class Shards {
   // These handle `join` and `give_back`. On an error, the caller must send the reply.
   Result<void> join(const Call& call, Request& request);
   Result<void> give_back(const Call& call, Request& request);
+  // Errors: not_held, if the request `id` is no member of a group.
+  Result<GuardedTxn> txn(RequestId id, const OwnedShard& shard) const;
 
  private:
   void follow(const Call& call, ShardMember member);

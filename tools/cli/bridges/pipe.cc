@@ -26,7 +26,9 @@ Error with_pipe_advice(const std::string& key_namespace, Error error, const std:
   }
   if (error.reason != ErrorReason::missing_right || name.empty()) return error;
   std::vector<std::string> command{"register", name, "--namespace", key_namespace};
-  if (op == "lock" || op == "semaphore") command.front() = op;
+  if (op == "lock" || op == "semaphore" || op == "once") command.front() = op;
+  if (op == "lock_all" || op == "set_limit")
+    command.front() = op == "lock_all" ? "lock" : "semaphore";
   if (op == "campaign" || op == "leader") command.front() = "elect";
   if (op == "instances" || op == "pick") command.front() = "discover";
   if (op == "leader") command.emplace_back("--leader");
