@@ -17,6 +17,7 @@ from ._errors import (
     Lost,
     NoInstance,
     NoTask,
+    NotDue,
     PermissionDenied,
     ProgramError,
     Refused,
@@ -27,9 +28,11 @@ from ._errors import (
     UnknownOutcome,
 )
 from ._flag import Flag, Stop
-from ._holds import HeldLock, Hold, Lock, Permit, Semaphore
+from ._holds import HeldLock, Hold, Permit, Semaphore
 from ._keys import Entry, Listing
+from ._locks import Lock
 from ._monitoring import Counters, LockEntry
+from ._once import Once, Run
 from ._registry import Instance, Registration, Service
 from ._shards import Shard, Shards
 from ._tasks import AddOutcome, Task, TaskQueue, TaskQueueStatus, TasksFailed, Work
@@ -61,11 +64,14 @@ __all__ = [
     "Lost",
     "NoInstance",
     "NoTask",
+    "NotDue",
+    "Once",
     "PermissionDenied",
     "Permit",
     "ProgramError",
     "Refused",
     "Registration",
+    "Run",
     "Semaphore",
     "Service",
     "Shard",

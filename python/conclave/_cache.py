@@ -6,14 +6,14 @@ import sys
 import threading
 import time
 import zlib
-from collections.abc import AsyncIterator, Iterator, Mapping
+from collections.abc import AsyncGenerator, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 lazy import asyncio
 
 from ._child import Child, Message, Ticket, fork_lock, may_wait, start_thread, write_listeners
 from ._errors import Closed, Error, InvalidArgument, Unavailable
-from ._flag import Flag, Stop, check_stop
+from ._flag import Flag, Stop, blocking, blocking_loop, check_stop, run_blocking
 from ._link import Link
 
 # The keys are in a hash trie of dictionaries, which are never changed. An update copies one path
@@ -159,8 +159,8 @@ class _Follower:
         self.answered = self.changed  # for the first time in this process, or with an error
         self.goal = goal  # the latest write of this process to the keys
         self._probe: Ticket | None = None
-        self._name = os.urandom(16).hex()
-        self._request = {"op": "cache", "name": self._name, **keys}
+        self.name = os.urandom(16).hex()
+        self._request = {"op": "cache", "name": self.name, **keys}
         self._child: Child | None = None
         self._closed = Flag()
         write_listeners.add(self._note_write)
@@ -176,7 +176,7 @@ class _Follower:
             self._closed._set()
             self.changed._set()
             if child := self._child:
-                child.send(child.ticket(), {"op": "close_cache", "name": self._name})
+                child.send(child.ticket(), {"op": "close_cache", "name": self.name})
 
     def has_given_up(self) -> bool:
         awaits_cluster = self._persists and isinstance(self.error, Unavailable)
@@ -293,6 +293,18 @@ class Cache:
         await asyncio.sleep(0)  # A loop of reads must let other tasks run.
         return await self._next_async(None) if wait else self._at_once()
 
+    async def sync_async(self) -> View:
+        """Catches up. The view, and each later one, has all writes that ended before this call.
+
+        It asks the cluster, and raises Unavailable in an outage.
+        """
+        view = await self._next_async(None)
+        request = {"op": "sync_cache", "name": self._follow().name}
+        ticket = await self._link.call_async(request, stop=self._stop)
+        while view._version < ticket.answer["version"]:
+            view = await self._next_async(view)
+        return view
+
     def is_current(self) -> bool:
         """Whether the keys have been read, and the newest view is `current`. It never waits."""
         with suppress(Unavailable):
@@ -305,20 +317,9 @@ class Cache:
         A slow loop gets several changes in one update. The loop waits while the cluster is
         unreachable, and ends when the cache or the connection is closed.
         """
-        last: View | None = None
-        with suppress(Closed):
-            while True:
-                check_stop(self._stop)
-                try:
-                    view = self._next(last)
-                except Unavailable:
-                    Flag().wait(_RETRY_PAUSE_S, stop=self._stop)
-                    continue
-                if (changes := view.changes_since(last or View())) or last is None:
-                    yield Update(view, changes)
-                last = view
+        return blocking_loop(self.__aiter__())
 
-    async def __aiter__(self) -> AsyncIterator[Update]:
+    async def __aiter__(self) -> AsyncGenerator[Update]:
         last: View | None = None
         with suppress(Closed):
             while True:
@@ -343,17 +344,15 @@ class Cache:
             self.close()
 
     def __enter__(self) -> Cache:
-        if not self._in_background:
-            self.view()
-            self._follow().answered.wait(stop=self._stop)  # After a fork, the view may be very old.
-        return self
+        return run_blocking(self.__aenter__())
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
     async def __aenter__(self) -> Cache:
         if not self._in_background:
-            await self.view_async()
+            await self._next_async(None)
+            # After a fork, the view may be very old.
             await self._follow().answered.wait_async(stop=self._stop)
         return self
 
@@ -368,25 +367,19 @@ class Cache:
             raise type(error)(*error.args)
         return found
 
-    def _next(self, seen: View | None) -> View:
-        follower = self._follow()
-        for flag, timeout in follower.waits():
-            flag.wait(timeout, stop=self._stop)
-        while isinstance(found := self._look(follower, seen), Flag):
-            if not may_wait():
-                raise Closed("no call can wait while Python exits or collects garbage")
-            found.wait(stop=self._stop)
-            follower = follower if follower.has_given_up() else self._follow()
-        return found
-
     async def _next_async(self, seen: View | None) -> View:
         follower = self._follow()
         for flag, timeout in follower.waits():
             await flag.wait_async(timeout, stop=self._stop)
         while isinstance(found := self._look(follower, seen), Flag):
+            if not may_wait():
+                raise Closed("no call can wait while Python exits or collects garbage")
             await found.wait_async(stop=self._stop)
             follower = follower if follower.has_given_up() else self._follow()
         return found
+
+    sync = blocking(sync_async)
+    _next = blocking(_next_async)
 
     def _look(self, follower: _Follower, seen: View | None) -> View | Flag:
         """Returns a view other than `seen`, or else what to wait for."""

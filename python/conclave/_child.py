@@ -92,20 +92,21 @@ class Ticket:
         self.loss = ""
         self.is_released = False
         self.is_task = False
+        self.levels: set[object] = set()  # of a reentrant lock
         self.if_abandoned: tuple[str, ...] = ()  # the outcome and the reason of its release
         self.ends: Ticket | None = None  # of a release
         # For a registration. It gets the new state, or None if the child has ended.
-        self.on_state: Callable[[str | None], None] | None = None
+        self.on_state: Callable[[Message | None], None] | None = None
         # For a member of a group: whether each shard is wanted, by its number, fence and key.
         self.shards: dict[tuple[int, int, str], bool] = {}
         self.on_change: Callable[[], None] = lambda: None  # also for the answer and the loss
         self.kill_subprocesses: Callable[[], bool] = lambda: False  # says whether there were any
         self.is_interrupted = False  # The loss has terminated a subprocess.
 
-    def wait(self, stop: Stop | None = None) -> None:
+    async def wait(self, stop: Stop | None = None) -> None:
         """Returns with an answer, which is an error if this thread cannot wait for the child's."""
         if may_wait():
-            self.answered.wait(stop=stop)
+            await self.answered.wait_async(stop=stop)
         elif not self.answered:
             self.child.release(self)
             message = "no call can wait while Python exits or collects garbage"
@@ -503,14 +504,14 @@ class Child:
             elif "error" in message:
                 self._registrations.pop(ticket.id, None)
             elif ticket.on_state:
-                ticket.on_state(message["state"])
+                ticket.on_state(message)
             ticket.give_answer(message)
         elif event == "lost" and (ticket := self._holds.pop(message["of"], None)):
             ticket.is_interrupted = "terminating" in message
             self._lose(ticket, message["message"])
         elif event == "state" and (ticket := self._registrations.get(message["of"])):
             if ticket.on_state:
-                ticket.on_state(message["state"])
+                ticket.on_state(message)
         elif event == "shards" and (ticket := self._unanswered.get(message["of"])):
             self._holds[ticket.id] = ticket
             ticket.shards = {(n, fence, key): wanted for n, fence, wanted, key in message["shards"]}

@@ -1,6 +1,6 @@
 import os
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 lazy import asyncio
 
 from . import _programs
@@ -8,11 +8,13 @@ from ._cache import Cache
 from ._child import Message
 from ._election import Election
 from ._errors import InvalidArgument, Timeout
-from ._flag import Stop
-from ._holds import Lock, Semaphore, put_request, value_of
+from ._flag import Stop, blocking
+from ._holds import Semaphore
 from ._keys import Listing, Transactions, key_field
 from ._link import Link, milliseconds
+from ._locks import Lock, Names, ReentrantLock
 from ._monitoring import Counters, Listener, LockEntry, counters_of
+from ._once import Once
 from ._registry import Registration, Service, Status
 from ._shards import Shards
 from ._tasks import TaskQueue, failure_of
@@ -84,17 +86,6 @@ def _tags_of(tags: Iterable[str]) -> list[str]:
     return [tags] if isinstance(tags, str) else list(tags)
 
 
-def _change_request(listing: Listing, timeout: float | None) -> Message:
-    if not isinstance(listing, Listing):
-        raise InvalidArgument("wait_for_change() takes the result of read_prefix()")
-    return {
-        "op": "await_change",
-        "prefix": key_field(listing.prefix),
-        "revision": listing.revision,
-        "timeout_ms": milliseconds("timeout", timeout),
-    }
-
-
 class Connection(Transactions):
     """Made by connect(). One is enough for all threads and event loops of a program.
 
@@ -107,7 +98,37 @@ class Connection(Transactions):
 
     def lock(
         self,
-        name: str,
+        name: str | Callable[..., str],
+        *,
+        shared: bool = False,
+        reentrant: bool = False,
+        timeout: float | None = None,
+        label: str | None = None,
+        heartbeat: float | None = None,
+        stop: Stop | None = None,
+        leave_running: bool = False,
+    ) -> Lock:
+        """A fair lock, for `with`, `async with` or as a decorator.
+
+        name: for a decorator, it may be a function that makes the name from each call's arguments.
+        shared: hold it as a reader, together with other readers.
+        reentrant: the thread or task that holds it may take it again, and releases it as often.
+        timeout: raise Timeout after this many seconds. 0 tries once, and None waits for ever.
+        label: what `conclave lock --list` shows about the holder.
+        heartbeat: give the lock up if the holder does not call heartbeat() for this long.
+        stop: give the wait up, and raise Stopped, once its is_set() is true.
+        leave_running: let subprocesses outlive the hold. By default, those that a thread has
+            started inside `with` are terminated if the hold is lost, before the next holder starts.
+        """
+        if shared and reentrant:
+            raise InvalidArgument("a lock cannot be both shared and reentrant")
+        request = {"op": "lock", "shared": shared, "label": label}
+        kind = ReentrantLock if reentrant else Lock
+        return kind(self._link, "", request, timeout, heartbeat, stop, leave_running)._named(name)
+
+    def lock_all(
+        self,
+        names: Names,
         *,
         shared: bool = False,
         timeout: float | None = None,
@@ -116,39 +137,45 @@ class Connection(Transactions):
         stop: Stop | None = None,
         leave_running: bool = False,
     ) -> Lock:
-        """A fair lock, for `with`, `async with` or as a decorator. It is not reentrant.
+        """Like lock(), for up to 32 locks: all or none. Their order cannot cause a deadlock."""
+        request = {"op": "lock_all", "shared": shared, "label": label}
+        return Lock(self._link, "", request, timeout, heartbeat, stop, leave_running)._named(names)
 
-        shared: hold it as a reader, together with other readers.
-        timeout: raise Timeout after this many seconds. 0 tries once, and None waits for ever.
-        label: what `conclave lock --list` shows about the holder.
-        heartbeat: give the lock up if the holder does not call heartbeat() for this long.
-        stop: give the wait up, and raise Stopped, once its is_set() is true.
-        leave_running: let subprocesses outlive the hold. By default, those that a thread has
-            started inside `with` are terminated if the hold is lost, before the next holder starts.
+    def once(
+        self,
+        name: str,
+        *,
+        every: float,
+        standby: bool = False,
+        attempts: int | None = None,
+        label: str | None = None,
+        heartbeat: float | None = None,
+        stop: Stop | None = None,
+        leave_running: bool = False,
+    ) -> Once:
+        """A job that one process runs in each period of `every` seconds, as by `conclave once`.
+
+        Call repeat(), or use it like a lock. That raises NotDue if the run falls to another
+        process, and Refused if the period's last attempt has failed. It waits a period at most.
+
+        standby: wait for the other process, and take over if its run fails or dies.
+        attempts: the most runs in one period. The default is 1, or 5 with `standby`.
         """
-        request = {"op": "lock", "name": name, "shared": shared, "label": label}
-        return Lock(
-            self._link, f"the lock {name}", request, timeout, heartbeat, stop, leave_running
-        )
-
-    def locks(self, prefix: str = "") -> list[LockEntry]:
-        """The holders and waiters of all locks whose names begin with `prefix`, in their order."""
-        return [LockEntry(*row) for row in self._ask({"op": "locks", "prefix": prefix})["locks"]]
+        request = {"op": "once", "name": name, "every_ms": milliseconds("every", every)}
+        request |= {"standby": standby, "attempts": attempts, "label": label}
+        return Once(self._link, f"the job {name}", request, every, heartbeat, stop, leave_running)
 
     async def locks_async(self, prefix: str = "") -> list[LockEntry]:
+        """The holders and waiters of all locks whose names begin with `prefix`, in their order."""
         answer = await self._ask_async({"op": "locks", "prefix": prefix})
         return [LockEntry(*row) for row in answer["locks"]]
 
-    def break_lock(self, name: str, fence: int, *, force: bool = False) -> bool:
+    async def break_lock_async(self, name: str, fence: int, *, force: bool = False) -> bool:
         """Takes the lock from the holder with that fence. Returns False if there is none.
 
         It waits for up to the holder's TTL, so that the holder can stop before the next one starts.
         force: let the next one in at once, although the holder may still be working.
         """
-        request = {"op": "break", "name": name, "fence": fence, "force": force}
-        return bool(self._ask(request)["broken"])
-
-    async def break_lock_async(self, name: str, fence: int, *, force: bool = False) -> bool:
         request = {"op": "break", "name": name, "fence": fence, "force": force}
         return bool((await self._ask_async(request))["broken"])
 
@@ -326,28 +353,7 @@ class Connection(Transactions):
         """
         return Cache(self._link, key, prefix, stop, in_background)
 
-    def get(self, key: str) -> bytes | None:
-        """The key's value, or None if the key does not exist."""
-        return value_of(self._link.call({"op": "get", "key": key}).answer)
-
-    async def get_async(self, key: str) -> bytes | None:
-        return value_of((await self._link.call_async({"op": "get", "key": key})).answer)
-
-    def put(self, key: str, value: str | bytes) -> None:
-        """Writes the key. To write only while a lock is held, use the put() of the lock."""
-        self._link.call(put_request(key, value))
-
-    async def put_async(self, key: str, value: str | bytes) -> None:
-        await self._link.call_async(put_request(key, value))
-
-    def delete(self, key: str) -> bool:
-        """Deletes the key, and returns whether it existed."""
-        return bool(self._link.call({"op": "delete", "key": key}).answer["deleted"])
-
-    async def delete_async(self, key: str) -> bool:
-        return bool((await self._link.call_async({"op": "delete", "key": key})).answer["deleted"])
-
-    def wait_for_change(
+    async def wait_for_change_async(
         self, listing: Listing, *, timeout: float | None = None, stop: Stop | None = None
     ) -> None:
         """Returns once a key with the listing's prefix has changed since read_prefix() read it.
@@ -356,36 +362,25 @@ class Connection(Transactions):
         restore, so read again and look. After `timeout` seconds it reads the keys, and raises
         Timeout if they are the same, or Unavailable.
         """
+        if not isinstance(listing, Listing):
+            raise InvalidArgument("wait_for_change() takes the result of read_prefix()")
+        request = {"op": "await_change", "timeout_ms": milliseconds("timeout", timeout)}
+        request |= {"prefix": key_field(listing.prefix), "revision": listing.revision}
         try:
-            self._link.call(_change_request(listing, timeout), stop=stop)
+            await self._link.call_async(request, stop=stop)
         except Timeout:
             # A watch is also silent in an outage, and before it has caught up.
-            if self.read_prefix(listing.prefix) == listing:
-                raise
-
-    async def wait_for_change_async(
-        self, listing: Listing, *, timeout: float | None = None, stop: Stop | None = None
-    ) -> None:
-        try:
-            await self._link.call_async(_change_request(listing, timeout), stop=stop)
-        except Timeout:
             if await self.read_prefix_async(listing.prefix) == listing:
                 raise
-
-    def _ask(self, request: Message) -> Message:
-        return self._link.call(request).answer
 
     async def _ask_async(self, request: Message) -> Message:
         return (await self._link.call_async(request)).answer
 
-    def set_endpoints(self, endpoints: str | Iterable[str]) -> None:
+    async def set_endpoints_async(self, endpoints: str | Iterable[str]) -> None:
         """Replaces the endpoints by others of the same cluster, and does not try them.
 
         Holds and all other settings stay. Processes that are forked later inherit the change.
         """
-        self._link.set_endpoints(endpoints)
-
-    async def set_endpoints_async(self, endpoints: str | Iterable[str]) -> None:
         await self._link.set_endpoints_async(endpoints)
 
     def add_listener(self, listener: Listener) -> None:
@@ -396,15 +391,18 @@ class Connection(Transactions):
         """
         self._link.listeners.append(listener)
 
-    def counters(self) -> Counters:
+    async def counters_async(self) -> Counters:
         """Totals for your metrics. They are also answered while the cluster is unreachable.
 
         They begin again at 0 in a forked process, and if the child process had to be replaced.
         """
-        return counters_of(self._link.call({"op": "counters"}).answer)
-
-    async def counters_async(self) -> Counters:
         return counters_of((await self._link.call_async({"op": "counters"})).answer)
+
+    locks = blocking(locks_async)
+    break_lock = blocking(break_lock_async)
+    wait_for_change = blocking(wait_for_change_async)
+    set_endpoints = blocking(set_endpoints_async)
+    counters = blocking(counters_async)
 
     def close(self) -> None:
         """Releases everything, and waits for the child process. Remaining holds count as lost.

@@ -5,8 +5,9 @@ from typing import NamedTuple
 
 from ._child import Message
 from ._errors import Closed, Lost
-from ._flag import Stop
-from ._holds import Contender, Hold, encoded
+from ._flag import Stop, blocking
+from ._holds import Contender, Fenced
+from ._keys import encoded
 from ._link import Link
 from ._views import Changes, Viewer
 
@@ -26,24 +27,18 @@ class LeaderView(NamedTuple):
     problem: str | None
 
 
-class Term(Hold):
+class Term(Fenced):
     """One term as leader. `over` is set when it ends, and release() resigns."""
 
-    @property
-    def fence(self) -> int:
-        """Higher than that of every earlier term."""
-        return int(self._ticket.answer["fence"])
-
-    def publish(self, state: str | bytes) -> None:
+    async def publish_async(self, state: str | bytes) -> None:
         """Publishes a short state for Election.view(), until the next call or the end of the term.
 
         Raises Lost if the term has ended. After Unavailable or UnknownOutcome, call it again. A
         write that arrives late never replaces the state of a later call.
         """
-        self._ask({"op": "publish", "state": encoded(state)})
-
-    async def publish_async(self, state: str | bytes) -> None:
         await self._ask_async({"op": "publish", "state": encoded(state)})
+
+    publish = blocking(publish_async)
 
 
 class Campaign(Contender[Term]):
@@ -133,11 +128,8 @@ class Election(Viewer):
         campaign = self.campaign(value, heartbeat=heartbeat, stop=stop, leave_running=leave_running)
         return Terms(campaign)
 
-    def leader(self) -> Leader | None:
-        """The present leader, or None if nobody leads."""
-        return _leader_of(self._link.call({"op": "leader", "name": self._name}).answer)
-
     async def leader_async(self) -> Leader | None:
+        """The present leader, or None if nobody leads."""
         ticket = await self._link.call_async({"op": "leader", "name": self._name})
         return _leader_of(ticket.answer)
 
@@ -145,17 +137,17 @@ class Election(Viewer):
         """Yields the present leader, and then each new one."""
         return Changes(self, {"op": "leader", "name": self._name}, {}, _leader_of, stop)
 
-    def view(self, *, with_state: bool = True) -> LeaderView:
+    async def view_async(self, *, with_state: bool = True) -> LeaderView:
         """Who leads now, and its state. Even a current view lags a little.
 
         The first call waits a few seconds at most for the cluster. The child process then follows
         the election until close(), and answers from its memory, also during an outage. For a
         single question, use leader(). Reading the state needs a right of its own.
         """
-        return _view_of(self._call({"op": "leader_view"}, self._view(with_state)))
-
-    async def view_async(self, *, with_state: bool = True) -> LeaderView:
         return _view_of(await self._call_async({"op": "leader_view"}, self._view(with_state)))
+
+    leader = blocking(leader_async)
+    view = blocking(view_async)
 
     def views(self, *, with_state: bool = True, stop: Stop | None = None) -> Changes[LeaderView]:
         """Yields the present view, and then each new one."""

@@ -64,6 +64,10 @@ class NoTask(Error, LookupError):
     """
 
 
+class NotDue(Error):
+    """The job has succeeded in this period, or a process that is alive is running it."""
+
+
 class TaskConflict(Refused):
     """The queue or the list has an id with another payload. The other tasks were added."""
 
@@ -85,6 +89,8 @@ def is_stop(error: BaseException | None) -> bool:
 
 # The operations that must never be sent twice.
 WRITES = ("put", "delete", "commit", "commit_and_release", "publish", "add_tasks", "retry_tasks")
+# These wait for nobody, so their time-out means an outage.
+_PROMPT = ("get", "read", "locks", "break", "set_limit", "sync_cache")
 
 _BY_CODE: dict[str, type[Error]] = {
     "timed_out": Timeout,
@@ -107,11 +113,13 @@ def error_of(op: str, code: str, message: str) -> Error:
         return NoInstance(message)
     if op in ("take", "retry_tasks") and code == "not_found":
         return NoTask(message)
+    if (op, code) == ("once", "not_found"):
+        return NotDue(message)
     if (op, code) == ("add_tasks", "mismatch"):
         return TaskConflict(message)
     is_write = op in WRITES
     if is_write and code in ("child_ended", "closed"):
         return UnknownOutcome(message)
-    if (is_write or op in ("get", "read", "locks", "break")) and code == "timed_out":
+    if (is_write or op in _PROMPT) and code == "timed_out":
         return Unavailable(message)
     return _BY_CODE.get(code, Refused)(message)

@@ -1,11 +1,13 @@
+import functools
 import math
 import os
 import select
 import threading
 import time
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterator
 from contextlib import suppress
-from typing import Protocol
+from contextvars import ContextVar, copy_context
+from typing import Protocol, cast
 
 # Importing asyncio takes longer than getting a lock, so blocking programs do without it.
 lazy import asyncio
@@ -14,6 +16,48 @@ from ._errors import InvalidArgument, Stopped
 
 _STOP_POLL_S = 0.025
 _PAUSE_MAX_S = 86400  # poll() refuses 25 days.
+
+
+# It is emptied afterwards, because a signal handler may have copied the context for a new task.
+_blocking_call: ContextVar[object] = ContextVar("blocking_call")
+
+
+def is_blocking() -> bool:
+    return bool(_blocking_call.get(None))
+
+
+def run_blocking[R](steps: Awaitable[R]) -> R:
+    """Runs a coroutine that awaits nothing but Flags. Those then block, so it needs no loop."""
+    context, call = copy_context(), [steps]
+    try:
+        context.run(_blocking_call.set, call)
+        context.run(next, steps.__await__())
+    except StopIteration as end:
+        return cast(R, end.value)
+    finally:
+        call.clear()
+    raise AssertionError(f"{steps!r} has awaited something that needs an event loop")
+
+
+def blocking[**P, R](twin: Callable[P, Awaitable[R]]) -> Callable[P, R]:
+    """Makes the blocking form of an `_async` method."""
+
+    @functools.wraps(twin)
+    def call(*args: P.args, **kwargs: P.kwargs) -> R:
+        return run_blocking(twin(*args, **kwargs))
+
+    call.__name__ = twin.__name__.removesuffix("_async")
+    return call
+
+
+def blocking_loop[T](items: AsyncGenerator[T]) -> Iterator[T]:
+    try:
+        while True:
+            yield run_blocking(anext(items))
+    except StopAsyncIteration:
+        return
+    finally:
+        run_blocking(items.aclose())
 
 
 class Stop(Protocol):
@@ -116,6 +160,8 @@ class Flag:
             os.close(woken)
 
     async def wait_async(self, timeout: float | None = None, *, stop: Stop | None = None) -> bool:
+        if is_blocking():
+            return self.wait(timeout, stop=stop)
         if stop is not None and not self.is_set():
             for pause in _pauses(timeout, stop):
                 if await self.wait_async(pause):

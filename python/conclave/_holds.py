@@ -1,38 +1,24 @@
 """What locks, semaphores and elections have in common."""
 
-import base64
 import functools
 import itertools
 import os
 import sys
 import threading
 import weakref
-from collections.abc import Callable, Coroutine, Iterator, Mapping
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from types import TracebackType
-from typing import Any, cast
+from typing import Any, Literal, Self, cast, overload
 lazy import asyncio
 lazy import inspect
 
 from ._child import Message, Ticket, may_wait
 from ._errors import InvalidArgument, Lost, Timeout, Unavailable, is_stop
-from ._flag import Flag, Stop
-from ._keys import Transactions
+from ._flag import Flag, Stop, blocking, is_blocking, run_blocking
+from ._keys import Transactions, encoded, value_of
 from ._link import Link, answer_of, milliseconds
 from ._subprocesses import guard_thread, unguard_thread
-
-
-def encoded(value: str | bytes) -> str:
-    return base64.b64encode(value.encode() if isinstance(value, str) else value).decode()
-
-
-def put_request(key: str, value: str | bytes) -> Message:
-    return {"op": "put", "key": key, "value": encoded(value)}
-
-
-def value_of(answer: Message) -> bytes | None:
-    return None if answer["value"] is None else base64.b64decode(answer["value"])
 
 
 def _has_ended(owner: Any) -> bool:
@@ -41,9 +27,10 @@ def _has_ended(owner: Any) -> bool:
 
 
 class Hold(Transactions):
-    """A lock, a permit, a leadership or a task that this process has got. Any thread may use it."""
+    """A lock, a permit, a leadership, a task or a run of this process. Any thread may use it."""
 
     _request: Message  # that has asked for it
+    _queues: frozenset[str]  # in which it has waited
     _is_scoped = False
     _is_given_back = False
     _is_committed = False
@@ -93,35 +80,12 @@ class Hold(Transactions):
         # The caller may go on to C code that holds the GIL.
         child.flush()
 
-    def put(self, key: str, value: str | bytes) -> None:
-        """Writes the key only if this is still held when the cluster carries the write out.
-
-        Otherwise it raises Lost. So the write is safe even if this process was frozen. A write
-        that arrives after its UnknownOutcome never replaces a later write of this hold.
-        """
-        self._ask(put_request(key, value))
-
-    async def put_async(self, key: str, value: str | bytes) -> None:
-        await self._ask_async(put_request(key, value))
-
-    def delete(self, key: str) -> bool:
-        """Deletes the key under the same condition as put(). Returns whether it existed."""
-        return bool(self._ask({"op": "delete", "key": key})["deleted"])
-
-    async def delete_async(self, key: str) -> bool:
-        return bool((await self._ask_async({"op": "delete", "key": key}))["deleted"])
-
-    def release(self) -> None:
+    def release_async(self) -> Coroutine[None, None, None]:
         """Lets the next one in. Raises Lost if the hold had been lost before this call.
 
         If the cluster is unreachable, it returns after 5 s and the release goes on by itself.
         """
-        self._note_error()
-        if (release := self._send_release()) and may_wait():
-            release.answered.wait()
-        self._finish_release(release)
 
-    def release_async(self) -> Coroutine[Any, Any, None]:
         async def wait() -> None:
             if (release := self._send_release()) and may_wait():
                 await release.answered
@@ -130,20 +94,18 @@ class Hold(Transactions):
         self._note_error()  # asyncio.shield() runs the coroutine in another task.
         return wait()
 
-    def commit_and_release(self, changes: Mapping[str, str | bytes | None]) -> None:
+    async def commit_and_release_async(self, changes: Mapping[str, str | bytes | None]) -> None:
         """Writes all these keys or none, as put() would, and releases. None deletes a key.
 
         A lock or a term needs only one transaction for both. Whatever the call raises, the hold
         is over. After UnknownOutcome, acquire it again and read.
         """
         ticket = self._send_last(changes)
-        ticket.wait()
+        await ticket.wait()
         self._finish_guarded(ticket, "commit_and_release")
 
-    async def commit_and_release_async(self, changes: Mapping[str, str | bytes | None]) -> None:
-        ticket = self._send_last(changes)
-        await ticket.answered
-        self._finish_guarded(ticket, "commit_and_release")
+    release = blocking(release_async)
+    commit_and_release = blocking(commit_and_release_async)
 
     def _send_last(self, changes: Mapping[str, str | bytes | None]) -> Ticket:
         held = self._ticket
@@ -166,15 +128,10 @@ class Hold(Transactions):
             # This ends the hold if the child refuses the request. Otherwise it finds nothing to do.
             held.child.release(held, *self._after_refused_commit)
 
-    def _ask(self, request: Message, like: str = "") -> Message:
+    async def _ask_async(self, request: Message, like: str = "") -> Message:
         """like: the operation whose errors it has."""
         ticket = self._send_guarded(request)
-        ticket.wait()
-        return self._finish_guarded(ticket, like or request["op"])
-
-    async def _ask_async(self, request: Message, like: str = "") -> Message:
-        ticket = self._send_guarded(request)
-        await ticket.answered
+        await ticket.wait()
         return self._finish_guarded(ticket, like or request["op"])
 
     def _send_guarded(self, request: Message) -> Ticket:
@@ -219,9 +176,8 @@ class Hold(Transactions):
         try:
             ticket.child.catch_up()
         finally:
-            outcome = self._outcome if "taken_up" in ticket.answer or ticket.is_task else None
             is_over = ticket.is_released or ticket.loss
-            release = None if is_over else ticket.child.release(ticket, outcome, self._reason)
+            release = None if is_over else ticket.child.release(ticket, self._outcome, self._reason)
         return release
 
     def _finish_release(self, release: Ticket | None) -> None:
@@ -235,37 +191,41 @@ class Hold(Transactions):
             raise Lost(ticket.loss)
 
 
-class HeldLock(Hold):
-    shared = False  # whether it is held as a reader
-
+class Fenced(Hold):
     @property
     def fence(self) -> int:
         """Higher than that of every earlier holder. Send it with each write to a database."""
         return int(self._ticket.answer["fence"])
 
-    def downgrade(self) -> None:
+
+class HeldLock(Fenced):
+    shared = False  # whether it is held as a reader
+
+    async def downgrade_async(self) -> None:
         """Turns a writer into a reader, and lets no other writer in between. There is no upgrade.
 
         After Unavailable or UnknownOutcome, call it again, or other readers may have to wait.
         """
-        self.shared = True
-        self._ask({"op": "downgrade"}, "put")
+        await self._ask_async(self._begin_downgrade(), "put")
 
-    async def downgrade_async(self) -> None:
+    downgrade = blocking(downgrade_async)
+
+    def _begin_downgrade(self) -> Message:
+        if self._request["op"] != "lock" or type(self) is not HeldLock:
+            raise InvalidArgument("only a single lock that is not reentrant can be downgraded")
         self.shared = True
-        await self._ask_async({"op": "downgrade"}, "put")
+        return {"op": "downgrade"}
 
     def _excludes(self, request: Message) -> bool:
         return not (self.shared and request["shared"])
 
 
 class Checkpointed(Hold):
-    def save_checkpoint(self, value: str | bytes) -> None:
-        """Stores up to 1 MiB of progress for the next holder of this id. Raises as put()."""
-        self._ask({"op": "put_checkpoint", "value": encoded(value)}, "put")
-
     async def save_checkpoint_async(self, value: str | bytes) -> None:
+        """Stores up to 1 MiB of progress for the next holder of this id. Raises as put()."""
         await self._ask_async({"op": "put_checkpoint", "value": encoded(value)}, "put")
+
+    save_checkpoint = blocking(save_checkpoint_async)
 
 
 class Permit(Checkpointed):
@@ -286,21 +246,17 @@ class Permit(Checkpointed):
         """Whether an earlier holder of this id has left the run unfinished."""
         return bool(self._ticket.answer.get("taken_up"))
 
-    def checkpoint(self) -> bytes | None:
-        """What this or an earlier holder of the id has saved last. Raises as put()."""
-        return value_of(self._ask({"op": "get_checkpoint"}, "get"))
-
     async def checkpoint_async(self) -> bytes | None:
+        """What this or an earlier holder of the id has saved last. Raises as put()."""
         return value_of(await self._ask_async({"op": "get_checkpoint"}, "get"))
 
-    def release_paused(self) -> None:
+    async def release_paused_async(self) -> None:
         """Like release(), but keeps the run and its checkpoint, and counts no failure."""
         self._outcome = "paused"
-        self.release()
-
-    async def release_paused_async(self) -> None:
-        self._outcome = "paused"
         await self.release_async()
+
+    checkpoint = blocking(checkpoint_async)
+    release_paused = blocking(release_paused_async)
 
     def _excludes(self, request: Message) -> bool:
         return request["run"] is not None and request["run"] == self._request["run"]
@@ -374,6 +330,18 @@ class Block[H: Hold]:
 # requests. Those have other contexts, and so do not count as the block's owner.
 _entered: ContextVar[tuple[weakref.ref[Block[Any]], ...]] = ContextVar("entered", default=())
 
+# What each task of asyncio holds or waits for.
+_of_tasks: weakref.WeakKeyDictionary[Any, weakref.WeakSet[Hold]] = weakref.WeakKeyDictionary()
+
+
+def _holds_of_blocked_tasks() -> Iterator[Hold]:
+    """A blocking call in a coroutine stops those tasks, so none of them can release anything."""
+    if is_blocking() and not isinstance(caller := _caller(), threading.Thread):
+        loop = asyncio.get_running_loop()
+        for task, holds in _of_tasks.copy().items():
+            if task is not caller and task.get_loop() is loop and not task.done():
+                yield from holds.copy()
+
 
 def _caller() -> object:
     """The running task, or else the thread."""
@@ -405,6 +373,7 @@ class Contender[H: Hold]:
         self._link = link
         self._stop = stop
         self._subject = subject
+        self._queues = frozenset([subject] if request["op"] in ("semaphore", "campaign") else [])
         self._request = {
             **request,
             "timeout_ms": milliseconds("timeout", timeout),
@@ -430,45 +399,44 @@ class Contender[H: Hold]:
         return {**self._request, "label": label}
 
     def _get(self, stop: Stop | None = None, changes: Message | None = None) -> H:
-        while True:
-            holds: list[H] = []
-            with self._asking(changes) as request:
-                self._link.call(*self._call_of(holds, stop, request))
-                return holds.pop()
+        return run_blocking(self._get_async(self._owner(), stop, changes))
 
-    async def _get_async(self, stop: Stop | None = None, changes: Message | None = None) -> H:
-        while True:
-            holds: list[H] = []
-            with self._asking(changes) as request:
-                await self._link.call_async(*self._call_of(holds, stop, request))
-                return holds.pop()
-
-    def _call_of(
-        self, holds: list[H], stop: Stop | None, request: Message
-    ) -> tuple[Message, Callable[[Ticket], None], Stop | None]:
+    async def _get_async(
+        self, owner: object, stop: Stop | None = None, changes: Message | None = None
+    ) -> H:
         def prepare(ticket: Ticket) -> None:
             holds.append(hold := self._hold_type(ticket, self._subject))
-            hold._request = request
+            hold._request, hold._queues = request, self._queues
+            if not isinstance(owner, threading.Thread):
+                _of_tasks.setdefault(owner, weakref.WeakSet()).add(hold)
             if isinstance(hold, HeldLock):
                 hold.shared = bool(request.get("shared"))
-            elif request.get("run"):
+            elif request.get("run") or request["op"] == "once":
                 hold._earlier_error = sys.exc_info()[1]
 
-        return request, prepare, self._stop if stop is None else stop
+        while True:
+            holds: list[H] = []
+            with self._asking(changes) as request:
+                await self._link.call_async(request, prepare, self._stop if stop is None else stop)
+                return holds.pop()
 
-    def _own_holds(self) -> list[Hold]:
-        """Those of the same name and connection, whose blocks the caller has entered."""
-        holds = [b.hold for each in _entered.get() if (b := each()) and b.owner is _caller()]
-        holds = [hold for hold in holds if hold._ticket.subject == self._subject and hold.held]
-        return [hold for hold in holds if hold._ticket.owner is self._link]
+    def _in_the_way(self, holds: Iterable[Hold], request: Message) -> list[Hold]:
+        """Those of the same name and connection. A waiting reader is in no reader's way."""
+        holds = [h for h in holds if h._queues & self._queues and h._ticket.owner is self._link]
+        holds = [hold for hold in holds if hold.held and "error" not in hold._ticket.answer]
+        return [h for h in holds if h._ticket.answer or "weight" in request or h._excludes(request)]
 
     @contextmanager
     def _asking(self, changes: Message | None) -> Iterator[Message]:
-        """Gives the request, and keeps the caller from waiting for its own holds for ever."""
+        """Gives the request, and keeps the caller from waiting for holds that it blocks itself."""
         request = {**self._labelled_request(), **(changes or {})}
-        own = self._own_holds()
+        entered = (b.hold for each in _entered.get() if (b := each()) and b.owner is _caller())
+        blocked = self._in_the_way(_holds_of_blocked_tasks(), request)
+        own = {*self._in_the_way(entered, request), *blocked}
         is_excluded = any(hold._excludes(request) for hold in own)
         problem = f"cannot get {self._subject}: the caller holds it in an outer `with`"
+        if blocked:
+            problem = f"cannot get {self._subject}: use `async with`, since another task is ahead"
         if may_hang := bool(own) and request["timeout_ms"] is None:
             if is_excluded:
                 raise InvalidArgument(problem)
@@ -488,9 +456,15 @@ class Contender[H: Hold]:
                 raise Timeout(problem) from None
             raise
 
+    @overload
+    def acquire(self, blocking: Literal[True] = True, *, stop: Stop | None = None) -> H: ...
+    @overload
     def acquire(
         self, blocking: bool = True, timeout: float | None = -1, *, stop: Stop | None = None
-    ) -> H | Any:
+    ) -> H | Literal[False]: ...
+    def acquire(
+        self, blocking: bool = True, timeout: float | None = -1, *, stop: Stop | None = None
+    ) -> H | Literal[False]:
         """Waits, and returns the hold. It lasts until its release() or the connection's end.
 
         blocking, timeout: as with threading.Lock, the call returns False if it is too late. Without
@@ -501,16 +475,27 @@ class Contender[H: Hold]:
             return self._remember(self._get(stop, changes), _caller())
         return False
 
+    @overload
+    def acquire_async(
+        self, blocking: Literal[True] = True, *, stop: Stop | None = None
+    ) -> Coroutine[None, None, H]: ...
+    @overload
     def acquire_async(
         self, blocking: bool = True, timeout: float | None = -1, *, stop: Stop | None = None
-    ) -> Coroutine[Any, Any, H | Any]:
-        async def acquire() -> H | Any:
+    ) -> Coroutine[None, None, H | Literal[False]]: ...
+    def acquire_async(
+        self, blocking: bool = True, timeout: float | None = -1, *, stop: Stop | None = None
+    ) -> Coroutine[None, None, H | Literal[False]]:
+        async def acquire() -> H | Literal[False]:
             with self._acquiring(blocking, timeout, owner) as changes:
-                return self._remember(await self._get_async(stop, changes), owner)
+                return self._remember(await self._get_async(owner, stop, changes), owner)
             return False
 
-        owner = _caller()  # asyncio.wait_for() may run the coroutine in another task.
+        owner = self._owner()  # asyncio.gather() runs the coroutine in another task.
         return acquire()
+
+    def _owner(self) -> object:
+        return _caller()
 
     @contextmanager
     def _acquiring(self, blocking: bool, timeout: float | None, owner: object) -> Iterator[Message]:
@@ -536,7 +521,7 @@ class Contender[H: Hold]:
         """
         self._take_acquired().release()
 
-    def release_async(self) -> Coroutine[Any, Any, None]:
+    def release_async(self) -> Coroutine[None, None, None]:
         return self._take_acquired().release_async()
 
     def locked(self) -> bool:
@@ -575,29 +560,19 @@ class Contender[H: Hold]:
         self._blocks += [block]  # Ctrl-C could strike after a call of append().
         return block.hold
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         self._leave(_statement(), _caller()).leave(error)
 
     async def __aenter__(self) -> H:
         task = asyncio.current_task()
-        block = Block(await self._get_async(), _statement(), task)
+        block = Block(await self._get_async(self._owner()), _statement(), task)
         block.note_entry()
         self._blocks.append(block)
         if task:
             block.cancel_on_loss(task)
         return block.hold
 
-    async def __aexit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
+    async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         await self._leave(_statement(), _caller()).leave_async(error)
 
     def _leave(self, statement: object, owner: object) -> Block[H]:
@@ -617,31 +592,36 @@ class Contender[H: Hold]:
                 self._blocks.remove(block)
                 return block
 
+    def _for_call(self, args: tuple[object, ...], kwargs: Mapping[str, object]) -> Self:
+        return self
+
     def __call__[Function: Callable[..., Any]](self, function: Function) -> Function:
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise TypeError("a generator would run after the release; use `with` inside it")
 
-        def finished(result: object) -> object:
-            # Another decorator, such as @contextmanager, may hide what kind of function it is.
-            is_manager = type(result).__module__ == "contextlib"
-            body = getattr(result, "gen", None) if is_manager else result
-            if inspect.iscoroutine(body):
-                body.close()
-            elif not (inspect.isgenerator(body) or inspect.isasyncgen(body)):
-                return result
-            raise TypeError(f"{body!r} would run after the release; use `with` inside it")
-
         @functools.wraps(function)
         def guarded(*args: Any, **kwargs: Any) -> Any:
-            with self:
+            with self._for_call(args, kwargs):
                 return finished(function(*args, **kwargs))
 
         @functools.wraps(function)
         async def guarded_async(*args: Any, **kwargs: Any) -> Any:
-            async with self:
+            async with self._for_call(args, kwargs):
                 return finished(await function(*args, **kwargs))
 
         return cast(Function, guarded_async if inspect.iscoroutinefunction(function) else guarded)
+
+
+def finished(result: object) -> object:
+    """Returns the result of a function that was called under a hold, if its work is done."""
+    # Another decorator, such as @contextmanager, may hide what kind of function it is.
+    is_manager = type(result).__module__ == "contextlib"
+    body = getattr(result, "gen", None) if is_manager else result
+    if inspect.iscoroutine(body):
+        body.close()
+    elif not (inspect.isgenerator(body) or inspect.isasyncgen(body)):
+        return result
+    raise TypeError(f"{body!r} would run after the release; use `with` inside it")
 
 
 def _may_replace(error: BaseException | None) -> bool:
@@ -649,13 +629,14 @@ def _may_replace(error: BaseException | None) -> bool:
     return error is None or (isinstance(error, Exception) and not isinstance(error, Lost))
 
 
-class Lock(Contender[HeldLock]):
-    """See Connection.lock()."""
-
-    _hold_type = HeldLock
-
-
 class Semaphore(Contender[Permit]):
     """See Connection.semaphore()."""
 
     _hold_type = Permit
+
+    async def set_limit_async(self, limit: int) -> None:
+        """Stores another limit for all users. Holders keep their permits."""
+        request = {"op": "set_limit", "name": self._request["name"], "limit": limit}
+        await self._link.call_async(request)
+
+    set_limit = blocking(set_limit_async)

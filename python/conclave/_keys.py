@@ -6,8 +6,11 @@ from typing import NamedTuple
 
 from ._child import Message
 from ._errors import InvalidArgument
+from ._flag import blocking
+from ._link import milliseconds
 
 Values = Mapping[str, str | bytes | None]
+Revisions = Mapping[str, int | tuple[int, ...]]
 
 
 class Entry(NamedTuple):
@@ -27,6 +30,14 @@ class Listing(dict[str, Entry]):
 
     prefix: str
     revision: int
+
+
+def encoded(value: str | bytes) -> str:
+    return base64.b64encode(value.encode() if isinstance(value, str) else value).decode()
+
+
+def value_of(answer: Message) -> bytes | None:
+    return None if answer["value"] is None else base64.b64decode(answer["value"])
 
 
 def key_field(key: object) -> str:
@@ -55,14 +66,16 @@ def _with_value(key: str, value: object) -> Message:
 
 
 def _with_revision(key: str, revision: object) -> Message:
+    if isinstance(revision, tuple):  # the guard of an instance
+        return {**_named(key), "incarnation": revision}
     if not isinstance(revision, int):
         raise InvalidArgument(f"the revision of {key!r:.100} must be a whole number")
     return {**_named(key), "revision": revision}
 
 
-def _commit_request(
+def commit_request(
     changes: Values,
-    if_revision: Mapping[str, int] | None,
+    if_revision: Revisions | None,
     if_value: Values | None,
     **key_lists: Iterable[str],
 ) -> Message:
@@ -97,40 +110,44 @@ def _listing_of(prefix: str, answer: Message) -> Listing:
     return listing
 
 
-def _entry_of(key: str, answer: Message) -> Entry:
-    return next(iter(_listing_of(key, answer).values()), Entry(key, None, 0, 0))
-
-
 class Transactions:
-    """Of a connection or a hold. A hold's calls raise Lost unless the cluster finds it held."""
+    """Of a connection or a hold. A hold's calls raise Lost unless the cluster finds it held.
 
-    def _ask(self, request: Message) -> Message:
-        raise NotImplementedError
+    So a hold's write is safe even if this process was frozen. One that arrives after its
+    UnknownOutcome never replaces a later write of that hold.
+    """
 
     async def _ask_async(self, request: Message) -> Message:
         raise NotImplementedError
 
-    def read(self, key: str) -> Entry:
-        """The key's value, with the revision that a condition of commit() needs."""
-        return _entry_of(key, self._ask({"op": "read", **_named(key)}))
+    async def get_async(self, key: str) -> bytes | None:
+        """The key's value, or None if the key does not exist."""
+        return value_of(await self._ask_async({"op": "get", "key": key}))
+
+    async def put_async(self, key: str, value: str | bytes, *, ttl: float | None = None) -> None:
+        """Writes the key. With `ttl`, it expires after so many seconds, unless written again."""
+        expiry = {} if ttl is None else {"ttl_ms": milliseconds("ttl", ttl)}
+        await self._ask_async({"op": "put", "key": key, "value": encoded(value), **expiry})
+
+    async def delete_async(self, key: str) -> bool:
+        """Deletes the key, and returns whether it existed."""
+        return bool((await self._ask_async({"op": "delete", "key": key}))["deleted"])
 
     async def read_async(self, key: str) -> Entry:
-        return _entry_of(key, await self._ask_async({"op": "read", **_named(key)}))
-
-    def read_prefix(self, prefix: str) -> Listing:
-        """Maps each key that begins with `prefix` to its Entry. All are read at one revision."""
-        request = {"op": "read", "key": key_field(prefix), "prefix": True}
-        return _listing_of(prefix, self._ask(request))
+        """The key's value, with the revision that a condition of commit() needs."""
+        listing = _listing_of(key, await self._ask_async({"op": "read", **_named(key)}))
+        return next(iter(listing.values()), Entry(key, None, 0, 0))
 
     async def read_prefix_async(self, prefix: str) -> Listing:
+        """Maps each key that begins with `prefix` to its Entry. All are read at one revision."""
         request = {"op": "read", "key": key_field(prefix), "prefix": True}
         return _listing_of(prefix, await self._ask_async(request))
 
-    def commit(
+    async def commit_async(
         self,
         changes: Values,
         *,
-        if_revision: Mapping[str, int] | None = None,
+        if_revision: Revisions | None = None,
         if_value: Values | None = None,
         attach: Iterable[str] = (),
         keep_attached: Iterable[str] = (),
@@ -140,27 +157,21 @@ class Transactions:
         None deletes a key. After Unavailable, nothing was written. After UnknownOutcome, the write
         may have been carried out or may still be, and the package never sends it again.
 
-        if_revision: each key must have this revision. 0 means that it must not exist.
+        if_revision: each key must have this revision. 0 means that it must not exist. It also
+            takes the `guard` of a shard, an instance or a registration.
         if_value: each key must have this value. None means that it must not exist.
         attach: these keys of `changes` are deleted when this connection's session ends.
         keep_attached: these keys of `changes` must exist, and stay with whichever session they
             have. Any other write detaches a key from its session.
         """
-        request = _commit_request(
-            changes, if_revision, if_value, attach=attach, keep_attached=keep_attached
-        )
-        return bool(self._ask(request)["committed"])
-
-    async def commit_async(
-        self,
-        changes: Values,
-        *,
-        if_revision: Mapping[str, int] | None = None,
-        if_value: Values | None = None,
-        attach: Iterable[str] = (),
-        keep_attached: Iterable[str] = (),
-    ) -> bool:
-        request = _commit_request(
+        request = commit_request(
             changes, if_revision, if_value, attach=attach, keep_attached=keep_attached
         )
         return bool((await self._ask_async(request))["committed"])
+
+    get = blocking(get_async)
+    put = blocking(put_async)
+    delete = blocking(delete_async)
+    read = blocking(read_async)
+    read_prefix = blocking(read_prefix_async)
+    commit = blocking(commit_async)

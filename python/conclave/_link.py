@@ -6,11 +6,11 @@ import re
 import sys
 import time
 import weakref
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from ._child import Child, Message, Ticket, fork_lock, may_wait
 from ._errors import WRITES, Closed, InvalidArgument, Stopped, error_of
-from ._flag import Stop, check_stop
+from ._flag import Stop, blocking, check_stop
 from ._monitoring import Listener
 from ._subprocesses import observe_processes
 
@@ -42,11 +42,6 @@ def answer_of(ticket: Ticket, op: str) -> Message:
     if error := ticket.answer.get("error"):
         raise error_of(op, error["code"], error["message"])
     return ticket.answer
-
-
-def _change_of(endpoints: str | Iterable[str]) -> Message:
-    names = endpoints.split(",") if isinstance(endpoints, str) else endpoints
-    return {"op": "set_endpoints", "endpoints": [name.strip() for name in names]}
 
 
 def _settings_of(environment: Mapping[str, str]) -> dict[str, str]:
@@ -131,14 +126,10 @@ class Link:
         """Starts none. The child may have ended, or may belong to the parent of this process."""
         return self.stand_in.last_child() if self.stand_in else self._child
 
-    def set_endpoints(self, endpoints: str | Iterable[str]) -> None:
-        change = _change_of(endpoints)
-        # A test must not reach a real cluster.
-        while not (self.stand_in or self._note_change(change, self.call(change))):
-            pass
-
     async def set_endpoints_async(self, endpoints: str | Iterable[str]) -> None:
-        change = _change_of(endpoints)
+        names = endpoints.split(",") if isinstance(endpoints, str) else endpoints
+        change = {"op": "set_endpoints", "endpoints": [name.strip() for name in names]}
+        # A test must not reach a real cluster.
         while not (self.stand_in or self._note_change(change, await self.call_async(change))):
             pass
 
@@ -164,9 +155,11 @@ class Link:
         if self._child:
             self._child.close()
 
-    def _attempts(
-        self, request: Message, prepare: Prepare | None
-    ) -> Iterator[tuple[Ticket, Message]]:
+    async def call_async(
+        self, request: Message, prepare: Prepare | None = None, stop: Stop | None = None
+    ) -> Ticket:
+        """Waits for the answer, and raises its error. An interrupted call leaves nothing behind."""
+        check_stop(stop)
         began = time.monotonic()
         for attempt in range(_ATTEMPTS_MAX):
             ticket = self.child().ticket()
@@ -177,42 +170,19 @@ class Link:
                 now = time.monotonic()
                 left_ms = max(0, request["timeout_ms"] - int((now - began) * 1000))
                 request, began = {**request, "timeout_ms": left_ms}, now
-            yield ticket, request
-            code = ticket.answer.get("error", {}).get("code")
-            if code != "child_ended" or request["op"] in WRITES:
-                return
-
-    def call(
-        self, request: Message, prepare: Prepare | None = None, stop: Stop | None = None
-    ) -> Ticket:
-        """Waits for the answer, and raises its error. An interrupted call leaves nothing behind."""
-        check_stop(stop)
-        for ticket, sent in self._attempts(request, prepare):
             try:
-                ticket.child.send(ticket, sent)
-                ticket.wait(stop)
+                ticket.child.send(ticket, request)
+                await ticket.wait(stop)
                 check_stop(stop)
             except BaseException as error:
                 release = ticket.child.release(ticket, "unused" if "run" in request else None)
                 if isinstance(error, Stopped) and may_wait():
-                    release.answered.wait(_LEAVE_WAIT_S)
+                    await release.answered.wait_async(_LEAVE_WAIT_S)
                 raise
+            code = ticket.answer.get("error", {}).get("code")
+            if code != "child_ended" or request["op"] in WRITES:
+                break
         answer_of(ticket, request["op"])
         return ticket
 
-    async def call_async(
-        self, request: Message, prepare: Prepare | None = None, stop: Stop | None = None
-    ) -> Ticket:
-        check_stop(stop)
-        for ticket, sent in self._attempts(request, prepare):
-            try:
-                ticket.child.send(ticket, sent)
-                await ticket.answered.wait_async(stop=stop)
-                check_stop(stop)
-            except BaseException as error:
-                release = ticket.child.release(ticket, "unused" if "run" in request else None)
-                if isinstance(error, Stopped):
-                    await release.answered.wait_async(_LEAVE_WAIT_S)
-                raise
-        answer_of(ticket, request["op"])
-        return ticket
+    call = blocking(call_async)

@@ -2,20 +2,19 @@ import os
 import sys
 import threading
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Literal, NamedTuple
 
 from ._child import Child, Message, Ticket, may_wait
 from ._errors import Error, InvalidArgument, Unavailable
-from ._flag import Flag, Stop
+from ._flag import Flag, Stop, blocking
 from ._link import Link, answer_of
 from ._monitoring import log
 from ._views import Changes, Viewer
 
 Status = Literal["starting", "up", "draining", "down"]
-# A flag to wait for, and the longest wait in seconds. A flag that nobody sets makes a pause.
-_Wait = tuple[Flag, float | None]
+Guard = dict[str, tuple[int, ...]]
 
 _RESTART_PAUSE_S = 1.0
 # How long, and how often, a worker that leaves looks whether another has taken its instance over.
@@ -26,7 +25,7 @@ _TAKEOVER_POLL_S = 0.01
 _TAKEOVER_SETTLE_S = 0.1
 
 
-class Instance(NamedTuple):
+class _Announced(NamedTuple):
     id: str
     address: str  # HOST:PORT
     weight: int
@@ -34,6 +33,11 @@ class Instance(NamedTuple):
     version: str
     tags: tuple[str, ...]
     metadata: Mapping[str, str]
+
+
+class Instance(_Announced):
+    # As `if_revision`, it lets commit() write only while the instance has stayed registered since.
+    guard: Guard
 
     def __hash__(self) -> int:
         return hash((self.id, self.address))
@@ -47,13 +51,19 @@ class Instance(NamedTuple):
 class MissingInstance(Instance):
     """A subclass carries the mark, so that the tuple's length and equality do not depend on it."""
 
-    __slots__ = ()
+
+def _guard_of(fields: Message) -> Guard:
+    key, *incarnation = fields.get("guard", ["none", 0, 0])
+    return {key: tuple(incarnation)}
 
 
 def _instance_of(fields: Message) -> Instance:
     kind = MissingInstance if fields.get("missing") else Instance
-    instance = kind(*(fields[name] for name in Instance._fields))
-    return instance._replace(tags=tuple(instance.tags))
+    instance = kind(*(fields[name] for name in Instance._fields))._replace(
+        tags=tuple(fields["tags"])
+    )
+    instance.guard = _guard_of(fields)
+    return instance
 
 
 def _instances_of(answer: Message) -> tuple[Instance, ...]:
@@ -75,37 +85,31 @@ class Service(Viewer):
         if selector.get("in_background"):
             self._join(link.child(), selector)
 
-    def instances(self) -> tuple[Instance, ...]:
-        return _instances_of(self._call({"op": "instances"}, self._selector))
-
     async def instances_async(self) -> tuple[Instance, ...]:
         return _instances_of(await self._call_async({"op": "instances"}, self._selector))
 
-    def is_current(self) -> bool:
+    async def is_current_async(self) -> bool:
         """False from several seconds into an outage, and until this process has read the instances.
 
         A forked process that cannot reach the cluster inherits the instances that its parent knew.
         """
         with suppress(Unavailable):
-            return bool(self._call({"op": "instances"}, self._selector)["current"])
-        return False
-
-    async def is_current_async(self) -> bool:
-        with suppress(Unavailable):
             return bool((await self._call_async({"op": "instances"}, self._selector))["current"])
         return False
 
-    def pick(self, key: str | None = None, *, tried: Iterable[str] = ()) -> Instance:
+    async def pick_async(self, key: str | None = None, *, tried: Iterable[str] = ()) -> Instance:
         """One instance, at random by weight, or the same one for the same `key`.
 
         For a retry, `tried` has the ids of the instances that have failed the request. One of them
         is picked only if no other is left. Raises NoInstance if the service has no instance.
         """
-        return _instance_of(self._call(self._pick_request(key, tried), self._selector)["instance"])
+        ids = [tried] if isinstance(tried, str) else [*tried]
+        request = {"op": "pick", "key": key, "tried": ids}
+        return _instance_of((await self._call_async(request, self._selector))["instance"])
 
-    async def pick_async(self, key: str | None = None, *, tried: Iterable[str] = ()) -> Instance:
-        answer = await self._call_async(self._pick_request(key, tried), self._selector)
-        return _instance_of(answer["instance"])
+    instances = blocking(instances_async)
+    is_current = blocking(is_current_async)
+    pick = blocking(pick_async)
 
     def follow(self, *, stop: Stop | None = None) -> Changes[tuple[Instance, ...]]:
         """Yields all instances, at once and after each change, including one of `missing`."""
@@ -113,9 +117,6 @@ class Service(Viewer):
 
     def _views(self) -> list[Message]:
         return [self._selector]
-
-    def _pick_request(self, key: str | None, tried: Iterable[str]) -> Message:
-        return {"op": "pick", "key": key, "tried": [tried] if isinstance(tried, str) else [*tried]}
 
 
 class Registration:
@@ -133,6 +134,15 @@ class Registration:
         self._state = "withdrawn"
         self._status: str = request["status"]
         self._is_leaving = False
+        self._lost = Flag()
+        self.guard: Guard = {self._name: (0, 0)}  # like Instance.guard, and renewed with `lost`
+
+    @property
+    def lost(self) -> Flag:
+        """Set once others may take the instance for dead. When it is back, there is a new flag."""
+        if self._pid not in (0, os.getpid()):
+            self._lost._is_set = True
+        return self._lost
 
     @property
     def state(self) -> str:
@@ -142,37 +152,23 @@ class Registration:
         """
         return self._state if self._own_ticket() else "withdrawn"
 
-    def announce(self) -> None:
+    async def announce_async(self) -> None:
         """Returns once the instance is listed, or after 5 s if the cluster is unreachable."""
         ticket = self._send_first()
         try:
-            ticket.wait()
+            await ticket.wait()
             self._check(ticket, "register")
         except BaseException:
             self._send_withdrawal()
             raise
-
-    async def announce_async(self) -> None:
-        ticket = self._send_first()
-        try:
-            await ticket.answered
-            self._check(ticket, "register")
-        except BaseException:
-            self._send_withdrawal()
-            raise
-
-    def set_status(self, status: Status) -> None:
-        """Only an instance that is "up" gets requests. Waits as announce() does."""
-        ticket = self._send_status(status)
-        ticket.wait()
-        self._check(ticket, "set_status")
 
     async def set_status_async(self, status: Status) -> None:
+        """Only an instance that is "up" gets requests. Waits as announce() does."""
         ticket = self._send_status(status)
-        await ticket.answered
+        await ticket.wait()
         self._check(ticket, "set_status")
 
-    def withdraw(self) -> None:
+    async def withdraw_async(self) -> None:
         """Drains the instance, so that its clients move away, and then removes it.
 
         If other workers announce the same instance, one of them keeps it listed instead. If they
@@ -180,19 +176,14 @@ class Registration:
         counts as announcing until its TTL runs out, so the others may then leave without a drain.
         """
         try:
-            for flag, timeout in self._leave():
-                flag.wait(timeout)
+            await self._leave()
         except BaseException:
             self._send_withdrawal()
             raise
 
-    async def withdraw_async(self) -> None:
-        try:
-            for flag, timeout in self._leave():
-                await flag.wait_async(timeout)
-        except BaseException:
-            self._send_withdrawal()
-            raise
+    announce = blocking(announce_async)
+    set_status = blocking(set_status_async)
+    withdraw = blocking(withdraw_async)
 
     def __enter__(self) -> Registration:
         self.announce()
@@ -212,30 +203,29 @@ class Registration:
         is_over = self._link.is_closed or sys.is_finalizing()
         return self._ticket if self._pid == os.getpid() and not is_over else None
 
-    def _leave(self) -> Iterator[_Wait]:
-        """Carries out withdraw() and withdraw_async(), and yields what they have to wait for."""
+    async def _leave(self) -> None:
         self._is_leaving = True
         needs_drain = self._status == "up" and self._drain > 0 and may_wait()
-        yield from self._step_aside(_TAKEOVER_SETTLE_S if needs_drain else 0)
+        await self._step_aside(_TAKEOVER_SETTLE_S if needs_drain else 0)
         state = self.state
         if needs_drain and state in ("registered", "pending"):
             ticket = self._send_status("draining")
-            yield ticket.answered, None
+            await ticket.answered
             self._check(ticket, "set_status")
-            yield Flag(), self._drain
+            await Flag().wait_async(self._drain)
         if (withdrawal := self._send_withdrawal()) and may_wait():
-            yield withdrawal.answered, None
+            await withdrawal.answered
             if needs_drain and state == "replaced":
-                yield from self._drain_if_last(withdrawal.child)
+                await self._drain_if_last(withdrawal.child)
 
-    def _step_aside(self, settle_s: float) -> Iterator[_Wait]:
+    async def _step_aside(self, settle_s: float) -> None:
         """Ends when another worker has taken the instance over, or when time is up."""
         deadline = time.monotonic() + _TAKEOVER_WAIT_S
         settled_at: float | None = None
         while (own := self._own_ticket()) and may_wait():
             ticket = own.child.ticket()
             own.child.send(ticket, {"op": "step_aside", "of": own.id})
-            yield ticket.answered, None
+            await ticket.answered
             if "error" in ticket.answer:
                 return
             self._state, now = ticket.answer["state"], time.monotonic()
@@ -245,9 +235,9 @@ class Registration:
                 settled_at = now + settle_s
             if now >= (deadline if settled_at is None else settled_at):
                 return
-            yield Flag(), _TAKEOVER_POLL_S
+            await Flag().wait_async(_TAKEOVER_POLL_S)
 
-    def _drain_if_last(self, child: Child) -> Iterator[_Wait]:
+    async def _drain_if_last(self, child: Child) -> None:
         """Waits for the time of the drain, unless another worker still announces the instance.
 
         If the cluster is slow, two workers that leave can each see the other as their successor.
@@ -257,9 +247,9 @@ class Registration:
         ticket = child.ticket()
         request = {"op": "announced", "service": self._request["service"], "instance": self._id}
         child.send(ticket, request)
-        yield ticket.answered, self._drain
+        await ticket.answered.wait_async(self._drain)
         if not ticket.answer.get("announced"):
-            yield Flag(), drained_at - time.monotonic()
+            await Flag().wait_async(drained_at - time.monotonic())
 
     def _check(self, ticket: Ticket, op: str) -> None:
         # If the child has died, the next one announces the instance.
@@ -301,8 +291,13 @@ class Registration:
             ticket, self._ticket = self._ticket, None
             return ticket.child.release(ticket) if ticket else None
 
-    def _on_state(self, state: str | None) -> None:
-        self._state = state or "pending"
+    def _on_state(self, news: Message | None) -> None:
+        state = news["state"] if news else None
+        self._state, self.guard = state or "pending", _guard_of(news) if news else self.guard
+        if not news or news.get("lost"):
+            self._lost._set()
+        elif self._lost._is_set and state == "registered":
+            self._lost = Flag()
         if state == "replaced" and not self._is_leaving and (ticket := self._ticket):
             message = f"{self._name} has been announced by a process that was started later"
             ticket.child.warn(message)

@@ -1,16 +1,17 @@
 import time
-from collections.abc import AsyncIterator, Generator, Iterator
-from contextlib import closing, suppress
+from collections.abc import AsyncGenerator, Iterator
+from contextlib import suppress
 
 from ._child import Message, Ticket
 from ._errors import Closed, Lost, Unavailable
-from ._flag import Flag, Stop, check_stop
+from ._flag import Flag, Stop, blocking_loop, check_stop
+from ._keys import Transactions
 from ._link import Link, answer_of
 
 _REJOIN_PAUSE_S = 0.5
 
 
-class Shard:
+class Shard(Transactions):
     """A shard that this process has got. It is the same object for as long as it stays here."""
 
     def __init__(self, ticket: Ticket, number: int, fence: int, key: str) -> None:
@@ -27,6 +28,14 @@ class Shard:
         is_over = self._is_given_back or self._ticket.over or self._ticket.answered
         return not is_over and self._id in self._ticket.shards
 
+    async def _ask_async(self, request: Message) -> Message:
+        if not self.held:
+            raise Lost(f"the shard {self.number} is not held any more; nothing was written")
+        ticket, fields = self._ticket.child.ticket(), {"shard": self.number, "fence": self.fence}
+        ticket.child.send(ticket, {**request, "while": self._ticket.id, **fields})
+        await ticket.wait()
+        return answer_of(ticket, request["op"])
+
 
 class Shards:
     """See Connection.shards()."""
@@ -38,37 +47,25 @@ class Shards:
         self._stop = stop
 
     def __iter__(self) -> Iterator[list[Shard]]:
-        with suppress(Closed), closing(self._steps()) as steps:
-            for step in steps:
-                if isinstance(step, list):
-                    yield step
-                else:
-                    step[0].wait(step[1], stop=self._stop)
+        return blocking_loop(self.__aiter__())
 
-    async def __aiter__(self) -> AsyncIterator[list[Shard]]:
-        with suppress(Closed), closing(self._steps()) as steps:
-            for step in steps:
-                if isinstance(step, list):
-                    yield step
-                else:
-                    await step[0].wait_async(step[1], stop=self._stop)
+    async def __aiter__(self) -> AsyncGenerator[list[Shard]]:
+        with suppress(Closed):
+            while True:
+                ticket = self._link.child().ticket()
+                ticket.owner, ticket.subject = self._link, f"the shards of {self._request['group']}"
+                try:
+                    ticket.child.send(ticket, self._request)
+                    async for shards in self._rounds(ticket):
+                        yield shards
+                finally:
+                    ticket.child.release(ticket)
+                if ticket.answer.get("error", {}).get("code") != "resource_exhausted":
+                    with suppress(Lost, Unavailable):
+                        answer_of(ticket, "join")
+                await Flag().wait_async(_REJOIN_PAUSE_S, stop=self._stop)
 
-    def _steps(self) -> Generator[list[Shard] | tuple[Flag, float]]:
-        """Yields the shards of a round, or a flag to wait for with the longest wait in seconds."""
-        while True:
-            ticket = self._link.child().ticket()
-            ticket.owner, ticket.subject = self._link, f"the shards of {self._request['group']}"
-            try:
-                ticket.child.send(ticket, self._request)
-                yield from self._rounds(ticket)
-            finally:
-                ticket.child.release(ticket)
-            if ticket.answer.get("error", {}).get("code") != "resource_exhausted":
-                with suppress(Lost, Unavailable):
-                    answer_of(ticket, "join")
-            yield Flag(), _REJOIN_PAUSE_S
-
-    def _rounds(self, ticket: Ticket) -> Iterator[list[Shard] | tuple[Flag, float]]:
+    async def _rounds(self, ticket: Ticket) -> AsyncGenerator[list[Shard]]:
         known: dict[tuple[int, int, str], Shard] = {}
         last: list[Shard] = []
         due = time.monotonic() + self._every
@@ -91,4 +88,4 @@ class Shards:
                     shard._is_given_back = True
                     fields = {"of": ticket.id, "shard": shard.number, "fence": shard.fence}
                     ticket.child.send(ticket.child.ticket(), {"op": "give_back", **fields})
-            yield changed, due - time.monotonic()
+            await changed.wait_async(due - time.monotonic(), stop=self._stop)

@@ -98,6 +98,8 @@ def guard_thread(ticket: Ticket) -> None:
     """Ties the subprocesses that the calling thread starts from now on to the ticket's hold."""
     if threading.get_ident.__module__ != "_thread":
         return  # The greenlets of gevent share a thread.
+    if ticket in _guards:
+        return  # An outer block of a reentrant lock covers this one.
     try:
         guard = _Guard()
     except OSError as error:

@@ -1,7 +1,7 @@
 import base64
 import os
 import re
-from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
+from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from types import FrameType
 from typing import Literal, NamedTuple
@@ -20,8 +20,9 @@ from ._errors import (
     UnknownOutcome,
     is_stop,
 )
-from ._flag import Stop
-from ._holds import Block, Checkpointed, Contender, HeldLock, encoded
+from ._flag import Stop, blocking, blocking_loop
+from ._holds import Block, Checkpointed, Contender, HeldLock, _caller
+from ._keys import encoded
 from ._link import Link, answer_of, milliseconds
 
 AddOutcome = Literal["added", "already_queued", "recently_done"]
@@ -114,36 +115,30 @@ class Task(HeldLock, Checkpointed):
         saved = self._ticket.answer["checkpoint"]
         return None if saved is None else base64.b64decode(saved)
 
-    def finish(self, changes: Mapping[str, str | bytes | None] | None = None) -> None:
+    async def finish_async(self, changes: Mapping[str, str | bytes | None] | None = None) -> None:
         """Removes the task from the queue, and writes up to 120 keys in the same transaction.
 
         None deletes a key. Whatever the call raises, the attempt is over. After UnknownOutcome,
         either all was written, or nothing was and the task runs again.
         """
-        self.commit_and_release(changes or {})
-
-    async def finish_async(self, changes: Mapping[str, str | bytes | None] | None = None) -> None:
         await self.commit_and_release_async(changes or {})
 
-    def fail(self, reason: str) -> None:
-        """Uses the attempt. The task is tried again after a pause, or set aside with `reason`."""
-        self._outcome, self._reason = "failed", str(reason)
-        self.release()
-
     async def fail_async(self, reason: str) -> None:
+        """Uses the attempt. The task is tried again after a pause, or set aside with `reason`."""
         self._outcome, self._reason = "failed", str(reason)
         await self.release_async()
 
-    def put_back(self) -> None:
+    async def put_back_async(self) -> None:
         """For an orderly stop: the task keeps its checkpoint and its attempt, and starts next.
 
         A task that is put back five times in a row, each within a second of its start, goes behind
         the waiting tasks instead. That holds for all ways of putting a task back.
         """
-        self.release()
-
-    async def put_back_async(self) -> None:
         await self.release_async()
+
+    finish = blocking(finish_async)
+    fail = blocking(fail_async)
+    put_back = blocking(put_back_async)
 
     def _leave_block(self, error: BaseException | None) -> None:
         if error is None:
@@ -188,37 +183,22 @@ class Work:
         self._taker = taker
 
     def __iter__(self) -> Iterator[Task]:
-        with suppress(Closed):
-            with suppress(NoTask):
-                while True:
-                    task = self._taker._get()
-                    try:
-                        yield task
-                        self._check_ended(task)
-                    finally:
-                        with suppress(Lost):
-                            task.fail(_NOT_ENDED)
-            self._queue._without_failures(self._queue.status())
+        return blocking_loop(self.__aiter__())
 
-    async def __aiter__(self) -> AsyncIterator[Task]:
+    async def __aiter__(self) -> AsyncGenerator[Task]:
         with suppress(Closed):
             with suppress(NoTask):
                 while True:
-                    task = await self._taker._get_async()
+                    task = await self._taker._get_async(_caller())
                     try:
                         yield task
-                        self._check_ended(task)
+                        if task.held:
+                            problem = f"the loop's body has not ended the task {task.id}"
+                            raise RuntimeError(f"{problem}; use `with task:`")
                     finally:
                         with suppress(Lost):
                             await task.fail_async(_NOT_ENDED)
             self._queue._without_failures(await self._queue.status_async())
-
-    @staticmethod
-    def _check_ended(task: Task) -> None:
-        if task.held:
-            raise RuntimeError(
-                f"the loop's body has not ended the task {task.id}; use `with task:`"
-            )
 
 
 @contextmanager
@@ -277,21 +257,18 @@ class TaskQueue:
         self._leave_running = leave_running
         self._has_had_batch = False  # An empty batch creates no queue, but wait() may follow it.
 
-    def add(self, id: str, payload: str | bytes = b"", *, skip_done: bool = False) -> AddOutcome:
+    async def add_async(
+        self, id: str, payload: str | bytes = b"", *, skip_done: bool = False
+    ) -> AddOutcome:
         """Adds a task with a payload of up to 64 KiB, unless the queue has a task with this id.
 
         skip_done: also leave it out if this id has finished recently, even in an earlier batch.
 
         Raises TaskConflict if the queue has this id with another payload.
         """
-        return self.add_many([(id, payload)], skip_done=skip_done)[0]
-
-    async def add_async(
-        self, id: str, payload: str | bytes = b"", *, skip_done: bool = False
-    ) -> AddOutcome:
         return (await self.add_many_async([(id, payload)], skip_done=skip_done))[0]
 
-    def add_many(self, tasks: NewTasks, *, skip_done: bool = False) -> list[AddOutcome]:
+    async def add_many_async(self, tasks: NewTasks, *, skip_done: bool = False) -> list[AddOutcome]:
         """Takes ids, pairs of id and payload, or a mapping. Returns an outcome for each task.
 
         Raises TaskConflict for ids with another payload, after it has added the other tasks.
@@ -299,16 +276,6 @@ class TaskQueue:
         no task, but runs those again that have finished meanwhile. Do not turn `skip_done` on for
         the repeat, because it also leaves out the ids that an earlier batch has finished.
         """
-        outcomes: list[AddOutcome] = []
-        conflicts: list[str] = []
-        for request in self._batches(tasks, skip_done):
-            with _counting(outcomes, conflicts, request):
-                outcomes += self._link.call(request).answer["outcomes"]
-        if conflicts:
-            raise TaskConflict("\n".join(conflicts))
-        return outcomes
-
-    async def add_many_async(self, tasks: NewTasks, *, skip_done: bool = False) -> list[AddOutcome]:
         outcomes: list[AddOutcome] = []
         conflicts: list[str] = []
         for request in self._batches(tasks, skip_done):
@@ -337,7 +304,7 @@ class TaskQueue:
             size += len(id) + len(text) + 8
         return batches
 
-    def take(
+    async def take_async(
         self, *, timeout: float | None = None, until_empty: bool = False, stop: Stop | None = None
     ) -> Task:
         """Waits for the next task, also through outages. A wait that is interrupted takes none.
@@ -346,12 +313,7 @@ class TaskQueue:
         until_empty: raise NoTask once no task waits, runs or pauses before a retry.
         stop: raise Stopped once its is_set() is true.
         """
-        return self._taker(timeout, until_empty, stop)._get()
-
-    async def take_async(
-        self, *, timeout: float | None = None, until_empty: bool = False, stop: Stop | None = None
-    ) -> Task:
-        return await self._taker(timeout, until_empty, stop)._get_async()
+        return await self._taker(timeout, until_empty, stop)._get_async(_caller())
 
     def work(self, *, until_empty: bool = False, stop: Stop | None = None) -> Work:
         """For `for` and `async for`: yields one task after another, and the body must end each.
@@ -362,14 +324,13 @@ class TaskQueue:
         """
         return Work(self, self._taker(None, until_empty, stop))
 
-    def status(self) -> TaskQueueStatus:
-        """Counts the tasks. A queue that nobody has used has none."""
-        return _status_of(self._link.call(self._status_request()))
-
     async def status_async(self) -> TaskQueueStatus:
-        return _status_of(await self._link.call_async(self._status_request()))
+        """Counts the tasks. A queue that nobody has used has none."""
+        return _status_of(await self._link.call_async({"op": "queue_status", "name": self._name}))
 
-    def wait(self, *, timeout: float | None = None, stop: Stop | None = None) -> TaskQueueStatus:
+    async def wait_async(
+        self, *, timeout: float | None = None, stop: Stop | None = None
+    ) -> TaskQueueStatus:
         """Waits until no task waits or runs, also through outages.
 
         timeout: raise Timeout after this many seconds, or Unavailable if the cluster is
@@ -379,39 +340,29 @@ class TaskQueue:
         Raises TasksFailed if the queue has failed tasks, also from an earlier batch. Raises NoTask
         if there is no such queue, so that a mistyped name does not look like success.
         """
-        return self._end_of_wait(self._link.call(self._wait_request(timeout), stop=stop))
+        request = {"op": "queue_status", "name": self._name, "wait": True}
+        request["timeout_ms"] = milliseconds("timeout", timeout)
+        status = _status_of(await self._link.call_async(request, stop=stop))
+        if not status.exists and not self._has_had_batch:
+            raise NoTask(f"there is no queue {self._name}")
+        return self._without_failures(status)
 
-    async def wait_async(
-        self, *, timeout: float | None = None, stop: Stop | None = None
-    ) -> TaskQueueStatus:
-        return self._end_of_wait(
-            await self._link.call_async(self._wait_request(timeout), stop=stop)
-        )
-
-    def retry(self, id: str | None = None) -> int:
+    async def retry_async(self, id: str | None = None) -> int:
         """Lets a failed task start next, or without an id all failed tasks. Returns their number.
 
         A task keeps its checkpoint, and gets all its attempts anew. With an id, the task may also
         be pausing before a retry. Raises NoTask if there is no such queue or task, and Refused if
         the task waits or runs. After an error without an id, some tasks may have been retried.
         """
-        return int(self._link.call(self._retry_request(id)).answer["retried"])
+        request = {"op": "retry_tasks", "name": self._name, "task": id}
+        return int((await self._link.call_async(request)).answer["retried"])
 
-    async def retry_async(self, id: str | None = None) -> int:
-        return int((await self._link.call_async(self._retry_request(id))).answer["retried"])
-
-    def _status_request(self) -> Message:
-        return {"op": "queue_status", "name": self._name}
-
-    def _wait_request(self, timeout: float | None) -> Message:
-        timeout_ms = milliseconds("timeout", timeout)
-        return {**self._status_request(), "wait": True, "timeout_ms": timeout_ms}
-
-    def _end_of_wait(self, ticket: Ticket) -> TaskQueueStatus:
-        status = _status_of(ticket)
-        if not status.exists and not self._has_had_batch:
-            raise NoTask(f"there is no queue {self._name}")
-        return self._without_failures(status)
+    add = blocking(add_async)
+    add_many = blocking(add_many_async)
+    take = blocking(take_async)
+    status = blocking(status_async)
+    wait = blocking(wait_async)
+    retry = blocking(retry_async)
 
     def _without_failures(self, status: TaskQueueStatus) -> TaskQueueStatus:
         if status.failed:
@@ -420,9 +371,6 @@ class TaskQueue:
             error.status = status
             raise error
         return status
-
-    def _retry_request(self, id: str | None) -> Message:
-        return {"op": "retry_tasks", "name": self._name, "task": id}
 
     def _taker(self, timeout: float | None, until_empty: bool, stop: Stop | None) -> _Taker:
         request = {"op": "take", "name": self._name, "until_empty": until_empty, **self._options}

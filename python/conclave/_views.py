@@ -1,14 +1,14 @@
 """What the views of elections and services have in common."""
 
 import json
-from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import AsyncGenerator, Callable, Iterator
+from contextlib import suppress
 from typing import Self
 
 from ._child import Child, Message, Ticket, fork_lock
 from ._errors import Closed, InvalidArgument
-from ._flag import Stop
-from ._link import Link, Prepare
+from ._flag import Stop, blocking_loop
+from ._link import Link
 
 _CLOSED = "the view was closed"
 
@@ -74,18 +74,9 @@ class Viewer:
     async def __aexit__(self, *_: object) -> None:
         self.close()
 
-    def _call(self, request: Message, view: Message, stop: Stop | None = None) -> Message:
-        with self._asking(view) as prepare:
-            return self._link.call({**request, **view}, prepare, stop).answer
-
     async def _call_async(
         self, request: Message, view: Message, stop: Stop | None = None
     ) -> Message:
-        with self._asking(view) as prepare:
-            return (await self._link.call_async({**request, **view}, prepare, stop)).answer
-
-    @contextmanager
-    def _asking(self, view: Message) -> Iterator[Prepare]:
         tickets: list[Ticket] = []
 
         def prepare(ticket: Ticket) -> None:
@@ -97,7 +88,7 @@ class Viewer:
                 self._join(ticket.child, view)
 
         try:
-            yield prepare
+            return (await self._link.call_async({**request, **view}, prepare, stop)).answer
         finally:
             for ticket in tickets:
                 del ticket.child.view_requests[ticket]
@@ -143,25 +134,17 @@ class Changes[T]:
         self._stop = stop
 
     def __iter__(self) -> Iterator[T]:
-        seen = last = ""
-        with suppress(Closed):
-            while True:
-                request = {**self._request, "seen": seen}
-                answer = self._viewer._call(request, self._view, self._stop)
-                seen = answer["version"]
-                state = self._read(answer)
-                if last != (text := repr(state)):  # Equality ignores Instance.missing.
-                    last = text
-                    yield state
+        return blocking_loop(self.__aiter__())
 
-    async def __aiter__(self) -> AsyncIterator[T]:
-        seen = last = ""
+    async def __aiter__(self) -> AsyncGenerator[T]:
+        seen, last = "", None
         with suppress(Closed):
             while True:
                 request = {**self._request, "seen": seen}
                 answer = await self._viewer._call_async(request, self._view, self._stop)
                 seen = answer["version"]
                 state = self._read(answer)
-                if last != (text := repr(state)):
-                    last = text
+                # The equality of instances ignores `missing` and `guard`.
+                if last != (shown := (state, answer.get("instances"))):
+                    last = shown
                     yield state
