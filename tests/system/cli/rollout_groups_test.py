@@ -34,6 +34,38 @@ class Elections(Groups):
         self.ends(leader)
         self.assertEqual(self.lines(), ["h2 v1", "h9 v1", "h1 v1"])
 
+    def test_the_leader_goes_last_and_moves_once(self) -> None:
+        self.candidates(3)
+        self.order("start", "--version", "v1", "--fleet", 3)
+        self.order("pause")
+        hosts = []
+        for number in 1, 2, 3:
+            hosts.append(self.upgrade(number, NOTE))
+            self.until("its request", lambda: len(self.hosts()) == len(hosts))
+        self.order("resume")
+        for host in hosts:
+            self.ends(host)
+        self.assertEqual((self.lines()[-1], self.output("elect", "db", "--history").count("hand-over")), ("h1 v1", 1))
+
+    def test_the_leader_hands_over_to_a_host_that_is_done_and_awaits_no_other(self) -> None:
+        self.database()
+        self.order("start", "--version", "v1", "--fleet", 3)
+        leader = int(self.leader().split(":")[0][-1])
+        done = int(self.output("elect", "db", "--list").split("127.0.0.")[-1][0])
+        for number in done, leader:
+            self.ends(self.upgrade(number, NOTE))
+        self.assertEqual(self.leader(), f"127.0.0.{done}:5432")
+
+    def test_an_instance_that_only_the_leader_has_up_does_not_keep_the_leader(self) -> None:
+        self.candidates(2)
+        self.order("start")
+        for service, port in ("writer", 5432), ("web", 80):
+            self.do("put", f"+svc/{service}/1/instance", f"address=127.0.0.1:{port}")
+            self.do("put", f"+svc/{service}/2/instance", f"address=127.0.0.2:{port}\nstatus=down")
+        self.is_refused(1, "the service web cannot spare this host")
+        self.do("del", "+svc/web/2/instance")
+        self.ends(self.upgrade(1, NOTE, "--timeout", 0))
+
     def test_a_database_goes_one_machine_at_a_time_also_across_plans_and_releases(self) -> None:
         self.database()
         self.order("start", "--limit", 3)
@@ -115,10 +147,27 @@ class Services(Groups):
             for process in self.upgrade(1, line), self.in_other_plan(2, line):
                 self.ends(process)
 
-    def test_nobody_waits_for_an_instance_that_is_only_down(self) -> None:
+    def test_the_last_healthy_instance_waits_and_the_only_one_does_not(self) -> None:
+        self.do("override", "api", 1, "--status", "draining")
+        self.is_refused(2, "api cannot spare this host until 1 is healthy and in service")
+        self.do("override", "api", 1, "--clear")
         self.do("put", "+svc/api/1/instance", "address=127.0.0.1:80\nstatus=down")
+        self.is_refused(2, "conclave rollout set up --ignore-groups")
+        self.do("del", "+svc/api/1/instance")
         self.ends(self.upgrade(2, NOTE, "--timeout", 0))
         self.assertIn("the service api has no machine to spare", self.recent())
+
+    def test_the_host_of_a_failing_instance_goes_ahead_of_a_canary_that_needs_it(self) -> None:
+        self.do("put", "+svc/api/1/instance", "address=127.0.0.1:80\nstatus=down")
+        self.order("start", "--version", "v1", "--canary", "h2")
+        self.is_refused(1, "canaries have to succeed first")
+        canary = self.upgrade(2, NOTE)
+        self.until("the reason", lambda: "conclave rollout skip up h2" in self.ask("status").stdout)
+        self.ends(self.upgrade(1, NOTE))
+        self.assertNotIn("has no machine to spare", self.recent())
+        self.do("put", "+svc/api/1/instance", "address=127.0.0.1:80")
+        self.ends(canary)
+        self.assertEqual(self.lines(), ["h1 v1", "h2 v1"])
 
     def test_the_last_instance_waits_for_a_host_that_any_plan_has_left_drained(self) -> None:
         self.do("rollout", "start", "other", "--version", "v1")

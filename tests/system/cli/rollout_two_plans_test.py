@@ -45,6 +45,25 @@ class OnConclaved(Groups):
         self.ends(reboot)
         self.assertEqual(self.lines(), ["h1 v1", "h2 reboots", "h1 reboots"])
 
+    def test_a_host_without_instances_is_not_rebooted_after_a_failed_upgrade(self) -> None:
+        def is_spared(number: int) -> None:
+            earlier = len(self.lines("log"))
+            self.ends(self.reboot(number, "--timeout", "0"), 120)
+            self.assertIn("its upgrade has failed in the rollout up", "\n".join(self.lines("log")[earlier:]))
+
+        for number in 1, 2:
+            self.order("start", "--version", f"bad{number}")
+            self.ends(self.host(f"h{number}", "false", "--drain=false"), 1)
+            is_spared(number)
+        self.order("start", "--version", "good")
+        is_spared(1)
+        self.ends(self.host("h1", NOTE, "--drain=false"))
+        self.ends(self.reboot(1))
+        is_spared(2)
+        self.order("abort")
+        self.ends(self.reboot(2))
+        self.assertEqual(self.lines(), ["h1 good", "h1 reboots", "h2 reboots"])
+
     def test_a_recheck_takes_turns_with_a_reboot(self) -> None:
         self.order("start", "--version", "v2", "--waves", "1,100%", "--recheck", "--soak", "1s")
         check = "test ! -e ran || { test -e checked || { touch checked; exit 0; }; touch rechecks; until test -e go; do sleep 0.1; done; test ! -e sick; }"

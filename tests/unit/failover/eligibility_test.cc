@@ -111,6 +111,33 @@ TEST(Eligibility, OnlyACandidateThatCanLeadNowIsChosenAsSuccessor) {
   }
 }
 
+TEST(Eligibility, ADrainedLeaderPrefersAnUpgradedSuccessorThatIsQualified) {
+  // The leader is at position 10, and b has the rank 12. A rollout has drained c after b.
+  const auto successor = [](bool has_positions, std::int64_t rank, std::int64_t replay_lag = 0) {
+    Snapshot snapshot = election_with(kCases[0]);
+    snapshot.drains[candidate_id("", "")] = {.host = "a", .revision = 9};
+    Term& term = snapshot.memory.terms.emplace_back();
+    term.promoted = true;
+    term.position = 10;
+    Entry& b = snapshot.queue.back().entry.value();
+    b.settings.rank_changes = has_positions;
+    b.rank = b.position = 12;
+    b.last_drain = 1;
+    Entry c = b;
+    c.process.label = c.candidate = c.key = "c";
+    c.rank = c.position = rank;
+    c.provenance.replay_lag = replay_lag;
+    c.last_drain = 2;
+    snapshot.queue.push_back({.kv = {.key = "c"}, .entry = c});
+    return decide_drain(snapshot, snapshot.memory).successor->kv.key;
+  };
+  EXPECT_EQ(successor(true, 10), "c");
+  EXPECT_EQ(successor(true, 9), "b");
+  EXPECT_EQ(successor(true, 12, 1), "b");
+  EXPECT_EQ(successor(false, 12), "c");
+  EXPECT_EQ(successor(false, 11), "b");
+}
+
 // Whether `--hand-over b` sends its request, and so makes the leader demote its service.
 bool asks_for_hand_over(const Snapshot& election) {
   const Keys keys("db");

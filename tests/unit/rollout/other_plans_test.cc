@@ -69,6 +69,24 @@ TEST(OtherPlans, OnlyAVersionRebootsAFailedUpgradeAndOnlyAfterItsCommand) {
   EXPECT_TRUE(waits_for(upgrade, "", kAlwaysReboots));
 }
 
+TEST(OtherPlans, OnlyALaterUpgradeRebootsAMachineWhoseUpgradeHasFailed) {
+  const GroupSurvey survey{.reboot_mode = kRebootsIfNeeded,
+                           .failed_upgrades = {{.round = 20, .mod_revision = 7}}};
+  const auto waits = [&](const char* version, std::int64_t round, std::int64_t ordered_at,
+                         bool is_retry = false) {
+    const Snapshot snapshot{.plan = StoredPlan{.terms = {.version = version}, .round = round},
+                            .record = {.begun = is_retry},
+                            .plan_revision = ordered_at};
+    return machine_obstacle(snapshot, survey, 0).has_value();
+  };
+  EXPECT_FALSE(waits("2", 30, 8));
+  EXPECT_TRUE(waits("", 30, 8));
+  EXPECT_TRUE(waits("2", 30, 6));
+  EXPECT_TRUE(waits("2", 10, 8));
+  EXPECT_FALSE(waits("2", 10, 8, /*is_retry=*/true))
+      << "two failed plans would wait for each other";
+}
+
 TEST(OtherPlans, AnOverdueStandingUpgradeIsNotDisturbed) {
   OtherRun nightly = other_run("", kRebootsIfNeeded, "working");
   nightly.permit.overdue = true;

@@ -443,6 +443,51 @@ TEST_F(RolloutTest, TheStatusNamesTheHostsThatNoObstacleConcerns) {
   EXPECT_EQ(rollout.status().value().admissible, Ids{"b"});
 }
 
+TEST_F(RolloutTest, AnOrderTakesAnyNameOfAKnownHostAndNoOther) {
+  start({.version = "1", .fleet = 2});
+  for (const std::string number : {"1", "2"}) {
+    const RolloutRequest request{.id = "db-" + number + ".lan",
+                                 .machine = number,
+                                 .drain_host = "10.0.0." + number,
+                                 .drain_aliases = {"172.17.0.1"}};
+    rollout.finish(rollout.try_acquire(request).value().permit.value(), {}).value();
+  }
+  start({.version = "2", .fleet = 2});
+  for (const char* name : {"db-2.lan", "db-2", "10.0.0.2"}) {
+    order(Order::hold, name);
+    EXPECT_EQ(ask("db-2.lan").refusal.reason, Reason::held) << name;
+    order(Order::unhold, name);
+  }
+  for (const Order kind : {Order::hold, Order::skip, Order::retire}) {
+    const auto refusal = [&](const char* host) {
+      return rollout.order({.kind = kind, .host = host}).error().message;
+    };
+    EXPECT_TRUE(refusal("db2.lan").contains("the nearest name is db-2.lan"));
+    EXPECT_TRUE(refusal("172.17.0.1").contains("ambiguous"));
+  }
+  rollout.order({.kind = Order::hold, .host = "db-3", .force = true}).value();
+  EXPECT_EQ(ask("db-3").refusal.reason, Reason::held);
+}
+
+TEST_F(RolloutTest, TheHostsOfEarlierVersionsAreNamedWhileTheFleetLacksSome) {
+  const auto absent = [this] {
+    std::string ids;
+    for (const RolloutHost& host : rollout.status().value().hosts)
+      ids += host.never_asked ? host.id : "";
+    return ids;
+  };
+  start({.version = "1", .fleet = 4});
+  for (const char* id : {"a", "b", "c", "d"}) upgrade(id);
+  order(Order::retire, "d");
+  start({.version = "2", .fleet = 2});
+  EXPECT_EQ(absent(), "abc");
+  upgrade("b");
+  EXPECT_EQ(absent(), "ac");
+  upgrade("a");
+  EXPECT_EQ(absent(), "");
+  EXPECT_EQ(rollout.status().value().outcome, RolloutState::Outcome::succeeded);
+}
+
 TEST(RolloutMachines, GoByTheMachineIdOrElseByTheStateDirectory) {
   EXPECT_TRUE(is_same_machine("db-9a3f01c2-0123456789abcdee", "db-9a3f01c2-0123456789abcdef"));
   EXPECT_FALSE(is_same_machine("db-9a3f01c3-0123456789abcdef", "db-9a3f01c2-0123456789abcdef"));
