@@ -1,7 +1,6 @@
 conclave_room(registry
   SOURCES balancer.cc directory.cc directory_view.cc entries.cc host_match.cc host_override.cc instance.cc other_forms.cc
-          own_origin.cc presence.cc presence_machine.cc
-          registration_core.cc registration_machine.cc registry.cc registry_core.cc
+          own_origin.cc presence.cc registration_core.cc registration_machine.cc registry.cc registry_core.cc
           following/directory_copy.cc following/directory_core.cc following/directory_machine.cc
           following/directory_state.cc following/missing_instances.cc following/missing_report.cc
           following/outage_report.cc following/service_trie.cc

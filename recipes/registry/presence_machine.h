@@ -1,71 +1,172 @@
 #pragma once
 
 #include <algorithm>
-#include <cstdint>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
 
-#include "conclave/base/random.h"
+#include "conclave/base/bytes.h"
+#include "conclave/base/digest.h"
 #include "conclave/machine/actions.h"
 #include "conclave/registry/presence.h"
+#include "conclave/store/expected_refusal.h"
 #include "conclave/store/store.h"
 
 namespace conclave::registry {
 
-// Keeps the presence record (presence.h) of one instance. After each change of the service, it
-// counts the instances, notes that size in the record, and removes the records of replaced
-// instances. A dead instance counts no more, so its record has the size that the service should
-// return to. No failure of this machine delays the registration.
+// Keeps the presence record of one instance. After each change of the service, it counts the
+// instances and notes that size in the record. A dead instance counts no more, so its record has
+// the size that the service should return to. No failure here delays the registration.
 class PresenceMachine {
  public:
-  using Action = std::variant<machine::SendTxn, machine::SendGrant, machine::SendRenew,
-                              machine::SendRevoke, machine::StartWatch, machine::StopWatch>;
-
-  PresenceMachine(const Instance& instance, std::string_view key_namespace, std::uint64_t seed);
+  // The lease's id follows from the key, so that a process that keeps crashing leaves only one.
+  PresenceMachine(const Instance& instance, std::string key_namespace, std::uint64_t seed)
+      : key_(presence_key(instance.service, instance.id)),
+        prefix_(service_prefix(instance.service)),
+        lease_(static_cast<LeaseId>(digest_of(key_namespace.append(key_)) >> 1 | 1)),
+        random_(seed) {}
 
   // Without an incarnation, the machine pauses and leaves the record as it is.
-  void keep(Instant now, const Instance& instance, const Origin& origin, Incarnation incarnation);
-  // Pauses, and removes the record.
-  void remove(Instant now);
+  void keep(Instant now, const Instance& instance, const Origin& origin, Incarnation incarnation) {
+    std::string location = encode_location(instance, origin);
+    if (is_refused_ || (incarnation == incarnation_ && location == wanted_.instance)) return;
+    wanted_.instance = std::move(location);
+    guard_ = still_registered(instance, incarnation);
+    is_removed_ = false;
+    restart(incarnation, now);
+  }
+  void remove(Instant now) {
+    if (std::exchange(is_removed_, true)) return;
+    restart({}, now);
+    actions_.emplace_back(machine::SendRevoke{lease_, now + machine::kRequestTimeout});
+  }
   // Whether the store may have taken a record from this machine, so that the user may delete it.
-  bool has_written() const { return has_written_; }
+  bool has_written() const { return has_written_ && !is_refused_; }
 
   void on_cluster(std::uint64_t cluster_id) { cluster_id_ = cluster_id; }
-  void on_grant(Instant now, const Result<Grant>& answer);
-  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
-  void on_watch(Instant now, const WatchNotice& notice);
+  void on_timer(Instant now) {
+    const Instant deadline = now + machine::kRequestTimeout;
+    if (now >= renew_at_) {
+      renew_at_ = now + kRenewal;
+      actions_.emplace_back(machine::SendRenew{lease_, deadline});
+    }
+    if (now < next_at_) return;
+    next_at_ = Instant::max();
+    if (!has_lease_) return actions_.push_back(machine::SendGrant{lease_, kTtl, deadline});
+    // Without a limit, thousands of instances that start together would each read all the others.
+    send(now, {.success = {Get{key_}, Get{prefix_, prefix_end(prefix_), /*limit=*/keys_ + 128}}});
+  }
+  void on_grant(Instant now, const Result<Grant>& answer) {
+    if (incarnation_ == Incarnation()) return;
+    if (!answer && !machine::is_lease_taken(answer.error())) return retry(now);
+    has_lease_ = true;
+    next_at_ = now;
+    renew_at_ = answer ? now + kRenewal : now;
+  }
+  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
+    if (request != request_) return;
+    if (!answer && answer.error().code == Errc::permission_denied) {
+      expect_refusal();  // a role that covers only this instance's own keys does without a record
+      is_refused_ = true;
+      return remove(now);
+    }
+    if (!answer || !answer->succeeded) return retry(now);
+    answer->results.size() == 2 ? on_read(now, *answer) : count_later(now);
+  }
+  void on_watch(Instant now, const WatchNotice& notice) {
+    using enum WatchNotice::Kind;
+    if (notice.kind == created || notice.kind == progress) return;
+    actions_.emplace_back(machine::StopWatch{});
+    notice.kind == events ? count_later(now) : retry(now);
+  }
   void on_renew(Instant, const Result<Renewal>&) {}  // the next one follows in time
   void on_revoke(Instant, const Result<void>&) {}    // the record is also deleted, or seen again
-  void on_timer(Instant now);
   Instant timer() const { return std::min(next_at_, renew_at_); }
-  std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
+  auto take_actions() { return std::exchange(actions_, {}); }
 
  private:
-  void pause();
-  void count_later(Instant now);
-  void retry(Instant now, const Error& error);
-  void on_read(Instant now, const TxnResult& read);
-  std::int64_t count_and_tidy(Instant now, const std::vector<KeyValue>& kvs);
+  static constexpr Duration kTtl = std::chrono::hours(24);
+  static constexpr Duration kRenewal = std::chrono::minutes(20);
 
-  Instance name_;  // only its service and id
+  void restart(Incarnation incarnation, Instant now) {
+    ++request_;
+    incarnation_ = incarnation;
+    has_lease_ = false;
+    next_at_ = incarnation == Incarnation() ? Instant::max() : now;
+    renew_at_ = Instant::max();
+    actions_.emplace_back(machine::StopWatch{});
+  }
+  void send(Instant now, Txn txn) {
+    actions_.emplace_back(
+        machine::SendTxn{++request_, std::move(txn), now + machine::kRequestTimeout});
+  }
+  void retry(Instant now) {
+    has_lease_ = false;
+    next_at_ = now + backoff_.next(random_);
+  }
+  // Each of n instances reads the keys of all n, so the pause grows with the square of n. Together
+  // they then read a few thousand keys a second at most, however large the service is.
+  void count_later(Instant now) {
+    const auto instances = static_cast<std::uint64_t>(std::min<std::int64_t>(keys_ / 2, 100'000));
+    next_at_ = now + std::chrono::milliseconds(random_.below(instances * instances + 1));
+    backoff_.reset();
+  }
+
+  void on_read(Instant now, const TxnResult& read) {
+    const auto& own = std::get<GetResult>(read.results.at(0)).kvs;
+    const auto& all = std::get<GetResult>(read.results.at(1));
+    keys_ = all.count;
+    wanted_.size = all.more ? 0 : count_and_tidy(now, all.kvs);
+    const Put put{key_, wanted_.encode(cluster_id_, lease_), lease_};
+    if (own.empty() || own.front().value != put.value) {
+      has_written_ = true;
+      return send(now, {guard_, {put}});
+    }
+    if (all.more) return count_later(now);
+    actions_.emplace_back(machine::StartWatch{
+        .watch = {prefix_, prefix_end(prefix_), /*start_revision=*/read.revision + 1}});
+  }
+  // Its requests get no second attempt: whoever counts next sends them again.
+  std::int64_t count_and_tidy(Instant now, const std::vector<KeyValue>& kvs) {
+    std::vector<const KeyValue*> keys;
+    for (const KeyValue& kv : kvs) keys.push_back(&kv);
+    const Census census(keys, cluster_id_);
+    const Instant deadline = now + machine::kRequestTimeout;
+    for (const KeyValue* record : census.vanished) {
+      if (census.is_obsolete(*record)) {
+        actions_.emplace_back(machine::SendRevoke{record->lease, deadline});
+      } else if (Presence presence = Presence::of(*record); presence.size == 0) {
+        // It has died before its first count. Without a size, no replacement would end the loss.
+        presence.size = census.former_size;
+        const Put put{record->key, presence.encode(cluster_id_, record->lease), record->lease};
+        actions_.emplace_back(
+            machine::SendTxn{0, {{modified_at(put.key, record->mod_revision)}, {put}}, deadline});
+      }
+    }
+    return census.size;
+  }
+
+  std::string key_;
+  std::string prefix_;
   LeaseId lease_;
   Random random_;
   std::uint64_t cluster_id_ = 0;
   Presence wanted_;
   Incarnation incarnation_;
+  std::vector<Compare> guard_;  // so that a late write cannot bring the record back
   bool has_lease_ = false;
   bool has_written_ = false;
   bool is_removed_ = false;
-  std::uint64_t request_ = 0;  // the read under way, or else the write
-  bool is_reading_ = false;
+  bool is_refused_ = false;
+  std::uint64_t request_ = 0;
   std::int64_t keys_ = 0;  // how many the service had at the last read
   Instant next_at_ = Instant::max();
   Instant renew_at_ = Instant::max();
   Backoff backoff_{std::chrono::milliseconds(100), std::chrono::seconds(5)};
-  std::vector<Action> actions_;
+  std::vector<std::variant<machine::SendTxn, machine::SendGrant, machine::SendRenew,
+                           machine::SendRevoke, machine::StartWatch, machine::StopWatch>>
+      actions_;
 };
 
 }  // namespace conclave::registry

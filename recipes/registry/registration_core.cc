@@ -24,7 +24,7 @@ Error loss_of(const Instance& instance, const RegistrationStatus& status) {
 class PresenceCore final : public machine::Driver<PresenceCore> {
  public:
   PresenceCore(Store& store, const Instance& instance, std::uint64_t seed)
-      : Driver(store), machine_(instance, store.key_namespace(), seed) {}
+      : Driver(store), machine_(instance, std::string(store.key_namespace()), seed) {}
   PresenceMachine& machine() { return machine_; }
   void before_answer() { machine_.on_cluster(store().cluster_id()); }
   using Driver::run;
@@ -41,20 +41,12 @@ RegistrationCore::RegistrationCore(Store& store, Instance instance, std::uint64_
       presence_(std::make_shared<PresenceCore>(store, instance, nonce)),
       instance_(std::move(instance)) {}
 
-void RegistrationCore::before_answer() {
-  machine_.set_has_presence(presence_->machine().has_written());
-  machine_.on_cluster(executor().now(), store().cluster_id());
-}
-
-void RegistrationCore::update_presence() {
+// The presence record goes in the same transaction, so that the instance never seems lost.
+void RegistrationCore::transmit(machine::SendTxn send, Store::Done<TxnResult> done) {
   const Instance& wanted = machine_.wanted();
-  // The record of a replaced instance belongs to its successor.
-  if ((is_leaving_ || wanted.status == InstanceStatus::draining) && !machine_.is_replaced()) {
-    presence_->machine().remove(executor().now());
-  } else {
-    presence_->machine().keep(executor().now(), wanted, machine_.origin(), standing().incarnation);
-  }
-  presence_->run();
+  if (machine_.is_retiring() && presence_->machine().has_written())
+    send.txn.success.emplace_back(Delete{presence_key(wanted.service, wanted.id)});
+  Driver::transmit(std::move(send), std::move(done));
 }
 
 void RegistrationCore::start(LeaseId lease, std::function<void()> done) {
@@ -72,7 +64,6 @@ void RegistrationCore::on_lease(LeaseId lease, std::optional<Error> problem) {
 }
 
 void RegistrationCore::set(Instance instance, std::uint64_t change) {
-  machine_.set_has_presence(presence_->machine().has_written());
   Origin origin = own_origin(instance);
   machine_.set(executor().now(), std::move(instance), change, std::move(origin));
   run();
@@ -85,7 +76,6 @@ void RegistrationCore::step_aside() {
 
 void RegistrationCore::withdraw() {
   is_leaving_ = true;
-  machine_.set_has_presence(presence_->machine().has_written());
   machine_.withdraw(executor().now());
   run();
 }
@@ -120,7 +110,13 @@ void RegistrationCore::async_wait_withdrawn(Instant deadline, Handler<void> done
 }
 
 void RegistrationCore::after_actions() {
-  update_presence();
+  if (machine_.is_retiring()) {
+    presence_->machine().remove(executor().now());
+  } else {
+    presence_->machine().keep(executor().now(), machine_.wanted(), machine_.origin(),
+                              standing().incarnation);
+  }
+  presence_->run();
   if (!machine_.done()) return;
   presence_->stop();
   stop();

@@ -56,8 +56,8 @@ class RegistrationCore final : public machine::Driver<RegistrationCore> {
  private:
   friend Driver;
   RegistrationMachine& machine() { return machine_; }
-  void before_answer();
-  void update_presence();
+  void before_answer() { machine_.on_cluster(executor().now(), store().cluster_id()); }
+  void transmit(machine::SendTxn send, Store::Done<TxnResult> done);
   void report(RegistrationStatus standing);
   void after_actions();
 

@@ -244,7 +244,6 @@ Txn RegistrationMachine::write(const Instance& instance, LeaseId lease,
   if (own_) next_own_->create_revision = own_->create_revision;
   txn.success.emplace_back(Put{.key = key_, .value = next_own_->value, .lease = lease});
   txn.failure.emplace_back(Get{.key = key_});
-  if (instance.status == InstanceStatus::draining) erase_presence(txn);
   if (forms.empty()) {
     erase_other_forms(txn);
   } else {
@@ -265,12 +264,7 @@ Txn RegistrationMachine::erase() {
   txn.success.emplace_back(Delete{.key = key_});
   txn.failure.emplace_back(Get{.key = key_});
   erase_other_forms(txn);
-  erase_presence(txn);
   return txn;
-}
-
-void RegistrationMachine::erase_presence(Txn& txn) const {
-  if (has_presence_) txn.success.emplace_back(Delete{presence_key(wanted_.service, wanted_.id)});
 }
 
 // Reads the key. The compare always fails, so the store runs the Get in the failure branch.

@@ -51,8 +51,6 @@ class RegistrationMachine final
   // From now on it counts as older than every other process that announces the id.
   void step_aside(Instant now);
   void withdraw(Instant now);
-  // Whether the writes that end the instance's service also delete its presence record.
-  void set_has_presence(bool has_presence) { has_presence_ = has_presence; }
 
   // To be called before each answer and notice; see machine/prefix_follower.h.
   void on_cluster(Instant now, std::uint64_t cluster_id);
@@ -64,7 +62,10 @@ class RegistrationMachine final
   const Announcer& announcer() const { return me_; }
   const Instance& wanted() const { return wanted_; }
   const Origin& origin() const { return origin_; }
-  bool is_replaced() const;
+  // Whether the instance leaves or drains, and its key is not another process's.
+  bool is_retiring() const {
+    return (leaving_ || wanted_.status == InstanceStatus::draining) && !is_replaced();
+  }
   // Withdrawn for good: the key is gone, and nothing can bring it back.
   bool done() const { return done_; }
 
@@ -84,7 +85,6 @@ class RegistrationMachine final
   Txn write(const Instance& instance, LeaseId lease, std::vector<OtherForm> forms);
   Txn erase();
   void compare_own(Txn& txn);
-  void erase_presence(Txn& txn) const;
   Txn look();
   Txn remove_other_forms();
   void erase_other_forms(Txn& txn);
@@ -95,6 +95,7 @@ class RegistrationMachine final
   RegistrationState state() const;
   Incarnation incarnation() const;
   bool is_ours() const;
+  bool is_replaced() const;
   bool is_registered() const;
 
   std::string key_;
@@ -105,7 +106,6 @@ class RegistrationMachine final
   Announcer me_;
   LeaseId lease_ = 0;
   bool is_full_ = false;  // the store has refused the last write or lease for lack of space
-  bool has_presence_ = false;
   bool stepped_aside_ = false;
   bool leaving_ = false;
   bool gone_ = false;  // the store has carried the withdrawal out

@@ -37,7 +37,7 @@ plant_bugs(semaphore semaphore/admission.cc semaphore/admitter.cc semaphore/batc
            semaphore/permit_watches.cc semaphore/shortcuts.cc)
 plant_bugs(registry registry/following/directory_*.cc registry/following/missing_instances.cc
            registry/following/service_trie.cc registry/directory_view.cc registry/entries.cc registry/instance.cc
-           registry/other_forms.cc registry/presence*.cc registry/registration_*.cc registry/registry_core.cc)
+           registry/other_forms.cc registry/presence.cc registry/registration_*.cc registry/registry_core.cc)
 plant_bugs(shards machine/*.cc shards/assignment.cc shards/shards_*.cc shards/share.cc)
 
 add_test(NAME recipes_sim_long COMMAND recipes_sim_test --gtest_filter=LockSimulation.Holds*)
