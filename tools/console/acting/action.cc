@@ -185,9 +185,8 @@ std::string warning_for(const StoreState& state, const KeyCache& cached, const A
   if (action.kind < ActionKind::drain || action.is_about_silence()) return {};
   if (action.kind == ActionKind::set_weight && std::stoll(action.value) != 0) return {};
   CachedStore store(cached);
-  const Result<HostTarget> target = action.is_about_host()
-                                        ? find_target(store, action.name)
-                                        : HostTarget{"", {{action.name, action.target}}};
+  Result<HostTarget> target = HostTarget{"", {{action.name, action.target}}};
+  if (action.is_about_host()) target = find_target(store, action.name);
   if (!target) return {};
   if (action.kind == ActionKind::clear || action.kind == ActionKind::clear_host) {
     const std::vector<std::string> all = rollout_warnings(store, *target);
