@@ -63,7 +63,7 @@ inline summary::Summary summarize(ServiceRecord service) {
   summary::Summary out{
       .line = {all == 0 ? "no instance" : std::to_string(available) + of_all + " up"},
       .fields = {{"instances", all}, {"available", available}},
-      .gauges = {available}};
+      .gauges = {available, std::ssize(service.lost)}};
   const auto is_down = [](const InstancePointer& one) {
     return one->instance.status == InstanceStatus::down;
   };
@@ -102,7 +102,8 @@ inline summary::Summary summarize(ServiceRecord service) {
 }
 
 inline constexpr summary::Gauge kServiceGauges[] = {
-    {"conclave_service_available_instances", "Instances that get requests."}};
+    {"conclave_service_available_instances", "Instances that get requests."},
+    {"conclave_service_lost_instances", "Instances that have vanished without draining."}};
 
 inline constexpr summary::Recipe kServiceRecipe{
     .plural = "services",

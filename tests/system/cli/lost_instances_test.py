@@ -1,0 +1,75 @@
+"""An instance that vanishes without draining is a problem, and nothing else is."""
+import json
+import signal
+import socket
+
+from rig import BIN, PEERS, Process, Rig, get
+
+
+class OnConclaved(Rig):
+    program = BIN / "conclaved"
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.start_store(self.program)
+
+    def register(self, name: str, *flags: object) -> Process:
+        return self.conclave("register", "web", "127.0.0.1:80", "--id", name, "--check", "true", "--ttl", "2s", "--drain", "0s", *flags)
+
+    def records(self) -> list[str]:
+        """The size that each presence record has."""
+        return [line[5:] for line in self.output("get", "--prefix", "+svc/web/+seen:").splitlines() if line.startswith("size=")]
+
+    def losses(self) -> str:
+        self.start(BIN / "conclave", "--endpoints", self.endpoints, "status", "-w", "json", output="status").wait()
+        attention = json.loads((self.folder / "status").read_text())["attention"]
+        return "".join(one["text"] for one in attention if one["kind"] == "lost" and one["problem"])
+
+    def test_a_loss_lasts_until_it_is_made_good_or_forgotten(self) -> None:
+        port = self.port()
+        self.conclave("console", "--listen", f"127.0.0.1:{port}")
+        a, b, c = (self.register(name, "--", "sleep", 600) for name in "abc")
+        self.until("the records", lambda: self.records() == ["3"] * 3)
+        a.kill()
+        self.until("the loss", lambda: f"has lost a on {socket.gethostname()}" in self.losses())
+        self.until("the metric", lambda: 'conclave_service_lost_instances{name="web"} 1' in get(port, "/metrics")[1])
+        b.terminate()
+        b.wait()
+        b = self.register("b")
+        self.until("the neighbour's restart", lambda: self.records() == ["3", "2", "2"])
+        self.assertIn("has lost a on", self.losses())
+        self.register("d")
+        self.until("the replacement", lambda: self.records() == ["3"] * 3)
+        self.assertEqual(self.losses(), "")
+        b.send_signal(signal.SIGSTOP)
+        c.kill()
+        self.until("both losses", lambda: "has lost b on" in self.losses() and ", c on" in self.losses())
+        b.send_signal(signal.SIGCONT)
+        self.until("the return", lambda: "has lost c on" in self.losses())
+        self.do("override", "web", "c", "--clear")
+        self.assertEqual(self.losses(), "")
+
+    def test_a_clean_end_leaves_nothing(self) -> None:
+        stopped = self.register("stopped")
+        exiting = self.register("exiting", "--", "sh", "-c", "until [ -e end ]; do sleep 0.05; done; exit 3")
+        self.until("the records", lambda: self.records() == ["2"] * 2)
+        stopped.terminate()
+        (self.folder / "end").touch()
+        self.assertEqual((stopped.wait(), exiting.wait()), (0, 3))
+        self.assertEqual(self.output("get", "--prefix", "+svc/"), "")
+        self.until("no lease", lambda: "found 0 leases" in self.output("lease", "list"))
+
+    def test_a_role_for_one_instance_does_without_a_record(self) -> None:
+        for line in ("user add root:secret", "role add root", "user grant-role root root", "user add a:secret", "role add a",
+                     "role grant-permission a readwrite +svc/web/a/ --prefix", "user grant-role a a", "auth enable"):
+            self.do(*line.split())
+        process = self.register("a", "--user", "a:secret")
+        self.until("the instance", lambda: "up" in self.output("--user", "root:secret", "discover", "web"))
+        process.terminate()
+        self.assertEqual(process.wait(), 0)
+        self.assertEqual(self.output("--user", "root:secret", "get", "--prefix", "+svc/"), "")
+        self.assertNotIn("grant-permission", self.recent())
+
+
+class OnEtcd(OnConclaved):
+    program = PEERS / "etcd"
