@@ -161,13 +161,14 @@ rollout::GroupSurvey RolloutProcess::survey() const {
   };
   group_of(kRolloutService);
   survey.services = group_of(kPairService);
+  setting_.extend_survey(request, survey);
   const RolloutChecker* other = checker_.other_rollout();
   if (other == nullptr) return survey;
   std::vector<KeyValue> shared;
   for (const auto& [key, kv] : store.keys()) {
     if (key.starts_with(other->keys().shared)) shared.push_back(kv);
   }
-  rollout::add_other_plan(other->keys(), shared, request.id, survey);
+  rollout::add_other_plan(other->keys(), shared, request, survey);
   survey.reboot_mode = computer_.options.reboots ? rollout::kAlwaysReboots : rollout::kNeverReboots;
   if (computer_.options.reboots_if_needed) survey.reboot_mode = rollout::kRebootsIfNeeded;
   for (const rollout::Holder& permit : survey.other_permits) {

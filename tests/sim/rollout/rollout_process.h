@@ -33,6 +33,8 @@ struct RolloutSetting {
   Instant outage_began = Instant::min();      // the latest before a restore
   std::map<std::string, std::string> kept{};  // the tokens of the hosts that keep a permit, by id
   int sessions_lost = 0;
+  std::function<void(const RolloutRequest&, rollout::GroupSurvey&)> extend_survey = [](auto&,
+                                                                                       auto&) {};
 };
 
 // What outlasts a reboot.

@@ -138,7 +138,7 @@ class GroupSurveyor {
       if (!read && read.error().code != Errc::permission_denied) return read.error();
       if (!read) continue;
       read_rollouts_.push_back(name);
-      rollout::add_other_plan(keys, read->kvs, host_.request.id, survey_);
+      rollout::add_other_plan(keys, read->kvs, host_.request, survey_);
     }
     return {};
   }
