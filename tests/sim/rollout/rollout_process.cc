@@ -459,11 +459,14 @@ void RolloutProcess::check_spared_instance(bool is_done) {
     simulation_.fail(id() + " has drained a service that it should leave alone");
   }
   const bool is_down = instance->value.ends_with("status=down\n");
+  // An instance that was down before the upgrade is not awaited, although others may be.
+  const bool is_awaited =
+      std::ranges::contains(host().run().awaited, registry::override_key(kSparedService, id()));
   if (host().run().awaited.empty()) {
     if (!is_done && !is_down && host().run().starts == 1 && instance->version == 1) {
       simulation_.fail(id() + " will not wait for an instance that it has not drained");
     }
-  } else if (is_done) {
+  } else if (is_done && is_awaited) {
     simulation_.count("awaited without a drain");
     if (is_down || computer_.unnoticed_crashes > 0) {
       simulation_.fail(id() + " is done although its instance has crashed");
