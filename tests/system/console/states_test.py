@@ -130,7 +130,7 @@ class States(Acting):
         name = "a   b"
         self.do("lock", name, "--detach", "--ttl", 600, "--label", name)
         self.do("rollout", "start", name, "--version", name)
-        self.do("rollout", "hold", name, name)
+        self.do("rollout", "hold", name, name, "--force")
         self.put_all({f"+svc/{name}/{name}/instance": fields(address="10.0.0.1:80", zone=name, status="down")})
         for route in ["overview", "rollouts", f"rollout?name={quote(name)}", "services", f"service?name={quote(name)}",
                       "keys", "locks"]:
