@@ -1,6 +1,7 @@
 #include "conclave/rollout/location/known_hosts.h"
 
 #include <algorithm>
+#include <functional>
 #include <tuple>
 #include <unordered_map>
 #include <unordered_set>
@@ -28,18 +29,21 @@ void add_host_alias(std::vector<std::string>& aliases, const std::string& text) 
   if (!alias.empty() && !std::ranges::contains(aliases, alias)) aliases.push_back(std::move(alias));
 }
 
-// Joins the keys that describe one thing, such as a host's permit and its result.
+// What a record describes. Candidates on several hosts may have the same value.
+auto subject_of_record(const HostRecord& one) {
+  const std::string_view host =
+      one.kind == HostRecord::Kind::candidate ? one.name : std::string_view();
+  return std::tuple(one.kind, std::string_view(one.item), std::string_view(one.id), host);
+}
+
+// Joins the keys that describe one subject, such as a host's permit and its result.
 std::vector<HostRecord> merged_records(std::vector<HostRecord> records) {
-  // Candidates on several hosts may have the same value.
-  const auto thing = [](const HostRecord& one) {
-    const std::string_view name = one.name;
-    return std::tuple<HostRecord::Kind, std::string_view, std::string_view, std::string_view>(
-        one.kind, one.item, one.id, one.kind == HostRecord::Kind::candidate ? name : "");
-  };
-  std::ranges::stable_sort(records, {}, thing);
+  // References are much cheaper to sort than records.
+  std::vector<std::reference_wrapper<HostRecord>> sorted(records.begin(), records.end());
+  std::ranges::stable_sort(sorted, {}, subject_of_record);
   std::vector<HostRecord> merged;
-  for (HostRecord& one : records) {
-    if (merged.empty() || thing(merged.back()) != thing(one)) {
+  for (HostRecord& one : sorted) {
+    if (merged.empty() || subject_of_record(merged.back()) != subject_of_record(one)) {
       merged.push_back(std::move(one));
       continue;
     }
@@ -79,7 +83,7 @@ void disown_proxies(std::vector<HostRecord>& records) {
 // leads nowhere, as with a virtual address or the installation of clones.
 class HostGrouping {
  public:
-  void add(HostRecord record) {
+  void add(HostRecord& record) {
     const std::string name = canonical_host(record.name);
     std::erase(record.aliases, "");
     if (name.empty() && record.aliases.empty()) return;
@@ -144,7 +148,8 @@ void add_host_records(const KeyValue& kv, std::vector<HostRecord>& records) {
   const auto is_in = [&](std::string_view its_root, std::string_view folders) {
     return root == its_root && folder.size() == 1 && folders.contains(folder);
   };
-  const session::Fields fields = session::Fields::of(kv.value);
+  const session::Fields fields =
+      session::Fields::of(path == "override" ? std::string_view() : kv.value);
   record.fingerprint = fields.text("fingerprint");
   if (root == roots::kServices && path == "instance") {
     record.id = session::decode_part(folder);
@@ -182,17 +187,17 @@ std::vector<KnownHost> group_hosts(std::vector<HostRecord> records) {
   records = merged_records(std::move(records));
   disown_proxies(records);
   // The records that say most come first, so that the others find their hosts.
-  std::ranges::stable_sort(records, {}, [](const HostRecord& one) {
+  std::vector<std::reference_wrapper<HostRecord>> sorted(records.begin(), records.end());
+  std::ranges::stable_sort(sorted, {}, [](const HostRecord& one) {
     return std::tuple(one.name.empty(), one.fingerprint.empty(), !one.is_live);
   });
   HostGrouping grouping;
-  for (HostRecord& record : records) grouping.add(std::move(record));
+  for (HostRecord& record : sorted) grouping.add(record);
   for (KnownHost& host : grouping.hosts) {
     const auto names = std::ranges::stable_partition(host.aliases, is_bindable_host);
     if (host.name.empty()) host.name = names.empty() ? host.aliases.front() : names.front();
     std::erase(host.aliases, host.name);
-    std::ranges::sort(host.records, {},
-                      [](const HostRecord& one) { return std::tie(one.kind, one.item, one.id); });
+    std::ranges::sort(host.records, {}, subject_of_record);
   }
   std::ranges::stable_sort(grouping.hosts, {}, &KnownHost::name);
   return std::move(grouping.hosts);

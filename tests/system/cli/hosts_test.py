@@ -41,7 +41,8 @@ class OnConclaved(Cloud):
         self.assertEqual(list(hosts), ["node1", "node2", "node3"])
         self.assertEqual(self.runs_on("node1"), ["m1 leader", "db 10.0.1.2:5432 leader", "web 10.0.1.2:8080 up"])
         self.assertEqual(self.runs_on("node2"), ["db 10.0.2.2:5432 follower", "web 10.0.2.2:8080 up", "up h2 done"])
-        self.assertEqual([{one["name"] for one in host["problems"]} for host in hosts.values()], [set(), set(), {"up"}])
+        # The failed host stays drained.
+        self.assertEqual([{one["name"] for one in host["problems"]} for host in hosts.values()], [set(), set(), {"up", "web"}])
         self.assertRegex(self.output("hosts"), r"\nnode2 +10.0.2.2 +db follower, web up, up done +web 1.4, up 7\n")
         for name in "node3", "NODE3", "10.0.3.2", "h3":
             self.assertEqual(json.loads(self.output("hosts", name, "-w", "json")), hosts["node3"])
@@ -65,6 +66,14 @@ class OnConclaved(Cloud):
         self.assertIn("db same absent", self.runs_on("node3.example"))
         self.do("elect", "db", "--forget", "10.0.3.2")
         self.assertEqual(self.runs_on("node3.example"), ["web 10.0.3.2:8080 up"])
+
+    def test_a_host_that_has_lost_its_power_stays_listed(self) -> None:
+        for machine in 2, 3:
+            self.conclave_on(machine, "register", "web", ":8080", "--check", "true", "--ttl", 2)
+        self.until("its presence", lambda: self.output("get", "--prefix", "+svc/web/", "--keys-only").count("10.0.3.2") == 2)
+        self.shell(3, "ip link set eth0 down")
+        self.until("the loss", lambda: self.runs_on("node3") == ["web 10.0.3.2:8080 lost"])
+        self.assertRegex(self.output("hosts"), r"\nnode3 +10.0.3.2 +web lost +web lost\n")
 
     def test_an_address_that_others_cannot_use_is_refused(self) -> None:
         self.endpoints = "127.0.0.1:2379,localhost:2379"

@@ -32,16 +32,21 @@ std::vector<KnownHost> hosts_of(const Model& model) {
   const StoreState& state = model.cache.state();
   std::vector<HostRecord> records;
   for (const auto& [key, kv] : model.cache.keys().values) add_host_records(kv, records);
+  for (const auto& [name, item] : state[Section::services]) {
+    for (const auto& [lost, origin, host] : item.as<ServiceRecord>().lost)
+      add_host_records(
+          {registry::instance_key(name, lost.id), registry::encode_location(lost, origin)},
+          records);
+  }
   for (HostRecord& record : records) {
     const auto* service = state.find<ServiceRecord>(Section::services, record.item);
     const auto* election = state.find<ElectionRecord>(Section::elections, record.item);
     if (record.kind == candidate && election != nullptr)
       record.state = state_of_candidate(election->status, record);
     if (record.kind != instance || service == nullptr) continue;
-    if (const InstancePointer known = service->view->find(record.id)) {
-      record.state = name_of(known->instance.status);
-      record.version = known->instance.version;
-    }
+    const InstancePointer known = service->view->find(record.id);
+    record.state = known ? name_of(known->instance.status) : "lost";
+    if (known) record.version = known->instance.version;
   }
   for (const auto& [name, item] : state[Section::rollouts]) {
     const RolloutState& now = item.as<RolloutRecord>().state;
