@@ -2,7 +2,7 @@ conclave_use_planted_copies()
 set(rollout ${CMAKE_SOURCE_DIR}/recipes/rollout)
 set(runner ${CMAKE_SOURCE_DIR}/tools/runner)
 conclave_test(rollout_sim_test
-  SOURCES new_instance_ids_test.cc rare_orders_test.cc rollout_checker.cc rollout_process.cc
+  SOURCES frail_fleet.cc new_instance_ids_test.cc rare_orders_test.cc rollout_checker.cc rollout_process.cc
           rollout_sim_test.cc rollout_simulation.cc
           ${rollout}/permit/acquire_machine.cc ${rollout}/stored/change.cc ${rollout}/stored/entries.cc
           ${rollout}/stored/drains.cc ${rollout}/permit/waiting.cc ${rollout}/rules/capacity.cc ${rollout}/stored/snapshot.cc

@@ -153,7 +153,8 @@ bool RolloutChecker::is_past_deadline(const std::string& id) const {
 
 void RolloutChecker::take_plan(const Event& event, const RolloutEvent& news) {
   const auto before = std::exchange(known_.plan, rollout::StoredPlan::decode(event.kv.value));
-  if (!before) created_at_ = simulation_.world.now();
+  if (!before || before->aborted) created_at_ = simulation_.world.now();
+  if (!before) damaged_at_.clear();
   if (!before || !known_.plan || before->round != known_.plan->round) {
     known_.round = {.restored = news.kind != "plan"};
   }
@@ -217,6 +218,7 @@ void RolloutChecker::take_holder(const Event& event, const RolloutEvent& news) {
     known_.holders.erase(id);
     known_.round.overdue.erase(id);
     freed_.insert(gone.token);
+    if (news.kind != "postponed") damaged_at_.erase(id);
     if (news.kind != "release" || news.reason == "order") return;
     simulation_.count("released at the deadline");
     if (!(gone.overdue || is_past_deadline(id)) || !known_.plan ||
@@ -265,7 +267,10 @@ void RolloutChecker::take_record(const Event& event, const RolloutEvent& news, I
     }
     round.records[id] = record;
     round.unchecked.erase(id);
+    if (record.state == RolloutHost::State::failed && !known_.plan->terms.is_standing())
+      damaged_at_[id] = simulation_.world.now();
     if (record.state == RolloutHost::State::done) {
+      damaged_at_.erase(id);
       round.done_machines.emplace(id, record.machine);
       if (known_.plan->terms.recheck && !record.machine.empty() && !is_in_last_wave())
         round.unchecked.insert(id);
@@ -323,7 +328,7 @@ void RolloutChecker::check_admission(const rollout::Holder& holder) {
     return state_of(id) < RolloutHost::State::skipped;
   };
   if (std::ranges::count(plan.canaries, holder.id) == 0 &&
-      std::ranges::any_of(plan.canaries, is_due)) {
+      std::ranges::any_of(plan.canaries, is_due) && !repairs_service(holder.id)) {
     forbid(!may_be_drained(holder.id), "before a canary");
     // Nothing but these three can refuse a canary for another host's absence.
     const bool has_partner =
@@ -333,8 +338,12 @@ void RolloutChecker::check_admission(const rollout::Holder& holder) {
     simulation_.count("ahead of the canary");
   }
   // Only the second rollout reboots under a standing plan with certainty.
-  forbid(holder.id.ends_with(kDomain) && other_rollout_->has_left_drained(machine_of(holder.id)),
+  const bool may_harm = holder.id.ends_with(kDomain) && other_rollout_->known().plan &&
+                        !other_rollout_->known().plan->aborted;
+  forbid(may_harm && other_rollout_->has_left_drained(machine_of(holder.id)),
          "for a reboot although it is away");
+  forbid(may_harm && other_rollout_->has_left_damaged(machine_of(holder.id)),
+         "for a reboot although its upgrade has failed");
   // The first wave stays open for the canaries, and for the hosts that go ahead of them.
   if (!known_.round.past_first_wave && std::ranges::any_of(plan.canaries, is_due)) return;
   if (!known_.round.restored && !is_new_machine_) check_wave(holder, plan);
@@ -356,6 +365,13 @@ bool RolloutChecker::has_left_drained(const std::string& id, const char* service
          idle_since(id) != 0 &&
          simulation_.world.now() >
              std::max({permit->second, drain_changes_.at(id), created_at_}) + kLatestArrival;
+}
+
+bool RolloutChecker::has_left_damaged(const std::string& id) const {
+  const auto damaged = damaged_at_.find(id);
+  return damaged != damaged_at_.end() && idle_since(id) != 0 &&
+         simulation_.world.now() >
+             std::max({damaged->second, permit_changes_.at(id), created_at_}) + kLatestArrival;
 }
 
 void RolloutChecker::set_member(const std::string& id, bool is_up) {

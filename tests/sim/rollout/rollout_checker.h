@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -102,6 +103,9 @@ class RolloutChecker {
   const std::map<std::string, Instant>& members() const { return members_; }
   void set_member(const std::string& id, bool is_up);
 
+  // Whether the host may pass the canaries to repair its instance.
+  std::function<bool(const std::string&)> repairs_service = [](auto&) { return false; };
+
  private:
   void fail(const std::string& what) { simulation_.fail(what); }
   void changed(const std::vector<Event>& events);
@@ -114,6 +118,8 @@ class RolloutChecker {
   bool may_be_drained(const std::string& id) const;
   // Whether this rollout has left the machine drained, and every host has had the time to see that.
   bool has_left_drained(const std::string& id, const char* service = kRolloutService) const;
+  // The same for an upgrade that has failed on the machine, and has not succeeded since.
+  bool has_left_damaged(const std::string& id) const;
   bool is_in_last_wave() const;
   std::set<std::string> begun_hosts() const;
   void check_soak(const std::string& what);
@@ -144,7 +150,8 @@ class RolloutChecker {
   std::map<std::string, Instant> pair_changes_;    // the latest of each override, by host
   std::map<std::string, Instant> drain_changes_;   // the latest of any override, by instance
   std::map<std::string, Instant> permit_changes_;  // the latest, by machine
-  Instant created_at_{};                           // of the plan
+  std::map<std::string, Instant> damaged_at_;      // by machine
+  Instant created_at_{};                           // of the plan, or the end of its abort
   std::set<std::string> unproven_;
   std::set<std::string> awaiting_repair_;
   std::map<std::string, std::int64_t> idle_since_;

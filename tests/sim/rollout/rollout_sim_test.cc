@@ -21,6 +21,7 @@ std::vector<PlantedBug> bugs_of_two_plans() {
   return {{PLANTED_BUG(rollout, service_is_no_group), "the last instance"},
           {PLANTED_BUG(rollout, other_rollouts_ignored), "the last instance"},
           {PLANTED_BUG(rollout, reboot_amid_upgrade), "under the other plan"},
+          {PLANTED_BUG(rollout, failed_upgrade_is_rebooted), "its upgrade has failed"},
           {PLANTED_BUG(rollout, forwarded_instance_missed), "its own instance"},
           {PLANTED_BUG(rollout, shared_address_counts), "another machine"}};
 }
@@ -29,7 +30,27 @@ std::vector<PlantedBug> bugs_after_a_bad_version() {
   return {{PLANTED_BUG(rollout, partner_ignores_left_drain), "is left drained"},
           {PLANTED_BUG(rollout, away_host_waits_for_canary), "no progress"},
           {PLANTED_BUG(rollout, away_host_passes_canary), "does not need it"},
+          {PLANTED_BUG(rollout, repair_is_not_noted), "no progress"},
           {PLANTED_BUG(rollout, away_host_is_rebooted), "although it is away"}};
+}
+
+std::vector<PlantedBug> bugs_of_a_frail_fleet() {
+  return {{PLANTED_BUG(rollout, takes_last_healthy_instance), "the last healthy instance"},
+          {PLANTED_BUG(rollout, failing_host_waits_for_canary), "no progress"},
+          {PLANTED_BUG(rollout, failing_host_passes_canary), "before a canary"},
+          {PLANTED_BUG(rollout, leader_keeps_its_place), "which is waiting"},
+          {PLANTED_BUG(rollout, leader_outruns_polling_host), "which is waiting"},
+          {PLANTED_BUG(rollout, leader_yields_again_and_again), "no progress"}};
+}
+
+TEST(RolloutSimulation, HoldsWithFailingInstancesAndALeader) {
+  expect_no_violation(
+      60, rollout_on(RolloutDay::frail),
+      {"repairs ahead of the canary", "a leader was admitted", "did not wait for a late host"});
+}
+
+TEST(RolloutSimulation, FindsEachPlantedBugOfAFrailFleet) {
+  expect_bugs_found(1000, rollout_on(RolloutDay::frail), bugs_of_a_frail_fleet());
 }
 
 TEST(RolloutSimulation, HoldsWithoutHelpAfterABadVersion) {
@@ -157,7 +178,8 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
   constexpr std::size_t kInRareOrdersTest = 11;
   constexpr std::size_t kInLocationSimTest = 3;
   ASSERT_EQ(bugs.size() + on_calm_days.size() + after_restores.size() + bugs_of_two_plans().size() +
-                bugs_after_a_bad_version().size() + kInRareOrdersTest + kInLocationSimTest,
+                bugs_after_a_bad_version().size() + bugs_of_a_frail_fleet().size() +
+                kInRareOrdersTest + kInLocationSimTest,
             static_cast<std::size_t>(std::ranges::count(planted::kBugs, std::string_view("rollout"),
                                                         &planted::Bug::room)));
   expect_bugs_found(1000, rollout_on(RolloutDay::faults), bugs);

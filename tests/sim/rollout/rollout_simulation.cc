@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -14,6 +15,7 @@
 
 #include "tests/sim/recipes/store_faults.h"
 #include "tests/sim/rollout/direct_commit.h"
+#include "tests/sim/rollout/frail_fleet.h"
 #include "tests/sim/rollout/rollout_process.h"
 
 namespace conclave::sim {
@@ -27,7 +29,7 @@ constexpr const char* kBridgeAddress = "172.18.0.1";
 
 RolloutCalendar calendar_for(RolloutDay day, Random& random) {
   const RolloutCalendar drawn = draw_calendar(random);
-  return day == RolloutDay::bad_version ? RolloutCalendar{drawn.start, "+"} : drawn;
+  return day >= RolloutDay::bad_version ? RolloutCalendar{drawn.start, "+"} : drawn;
 }
 
 class RolloutSimulation final : public Simulation {
@@ -38,13 +40,13 @@ class RolloutSimulation final : public Simulation {
         setting_{*this,
                  checker_,
                  [this](RolloutProcess& process) { reboot(process); },
-                 day == RolloutDay::calm || day == RolloutDay::restores,
+                 day == RolloutDay::calm || day == RolloutDay::restores || day == RolloutDay::frail,
                  day == RolloutDay::restores,
                  day == RolloutDay::calm},
         weather_(setting_.calm ? Weather{} : draw_weather(world)),
         fleet_(3 + draw(5)),
         forgets_(setting_.restores || (day == RolloutDay::faults && world.chance(1, 3))),
-        has_operator_(day != RolloutDay::bad_version) {
+        has_operator_(day < RolloutDay::bad_version) {
     const bool has_two_plans = day == RolloutDay::two_plans || day == RolloutDay::bad_version;
     world.step(Instant(checker_.calendar().start));
     for (std::int64_t i = 0; i < fleet_; ++i) {
@@ -75,13 +77,20 @@ class RolloutSimulation final : public Simulation {
     // This instance is a standby, whose check never passes. No upgrade may wait for it.
     apply(Put{.key = registry::instance_key("standby", "only"),
               .value = "address=" + address(0) + ":82\nstatus=down\n"});
+    if (day == RolloutDay::frail) {
+      start_frail_day();
+      return;
+    }
     if (has_two_plans) add_reboot_plan();
     for (RolloutComputer& computer : computers_) boot(computer);
     has_operator_ ? start_version(false) : start_bad_version();
   }
 
   SimReport run() {
-    if (!has_operator_) {
+    if (frail_) {
+      advance(20s);
+      order({.kind = Order::resume});
+    } else if (!has_operator_) {
       repeat(1s, 10s, [this] { cut_power_at_admission(); });
       advance(2min);
       heal();
@@ -106,6 +115,7 @@ class RolloutSimulation final : public Simulation {
     while (!failed() && !unfinished().empty()) {
       if (world.now() > end) fail("no progress: " + unfinished());
       advance(10s);
+      if (frail_) boot_late_host();
       if (ending && has_operator_) help();
       if (reboots_ && has_operator_) help_reboots();
     }
@@ -194,6 +204,38 @@ class RolloutSimulation final : public Simulation {
     order({.kind = Order::start, .plan = plan});
     if (checker_.known().plan.value().terms.version != "good")
       fail("the good version has not started");
+  }
+
+  // The plan begins with a pause, so that all hosts are waiting.
+  void start_frail_day() {
+    std::vector<std::string> hosts;
+    for (std::int64_t i = 0; i < fleet_; ++i) hosts.push_back(host(i));
+    frail_.emplace(*this, checker_, hosts);
+    setting_.extend_survey = std::bind_front(&FrailFleet::add_to, &*frail_);
+    RolloutPlan plan{.version = "1", .fleet = fleet_, .limit = {1 + draw(3)}};
+    if (world.chance(1, 3)) plan.zone_limit = Share{1};
+    if (const std::string canary = any_of(hosts);
+        canary != frail_->late_host() && world.chance(2, 3))
+      plan.canaries = {canary};
+    if (world.chance(1, 2)) plan.waves = {{1 + draw(2)}, {100, true}};
+    if (!plan.waves.empty() && world.chance(1, 2)) plan.soak = 7s;
+    plan.recheck = !plan.waves.empty() && world.chance(1, 2);
+    if (plan.canaries.empty() && world.chance(1, 2)) plan.keep_up = {{kRolloutService, 1}};
+    order({.kind = Order::start, .plan = plan});
+    order({.kind = Order::pause});
+    for (RolloutComputer& computer : computers_) {
+      if (computer.options.request.id != frail_->late_host()) boot(computer);
+    }
+  }
+
+  void boot_late_host() {
+    const auto is_ahead = [this](const RolloutComputer& other) {
+      return other.boot == 0 || !is_due(other.options.request.id);
+    };
+    if (!std::ranges::all_of(computers_, is_ahead)) return;
+    for (RolloutComputer& computer : computers_) {
+      if (computer.boot == 0) boot(computer);
+    }
   }
 
   // A host needs a reboot, and may lose power when its timer has just asked for that.
@@ -585,6 +627,7 @@ class RolloutSimulation final : public Simulation {
   RolloutChecker checker_;
   RolloutSetting setting_;
   std::unique_ptr<RebootPlan> reboots_;
+  std::optional<FrailFleet> frail_;
   Weather weather_;
   const std::int64_t fleet_;
   const bool forgets_;  // the store is restored and wiped

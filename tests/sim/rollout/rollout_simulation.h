@@ -16,6 +16,9 @@ enum class RolloutDay : std::uint8_t {
   // A bad version fails on some hosts, beside that standing plan and power cuts. Then a good one
   // starts with a canary and no instance to spare. No operator does anything else.
   bad_version,
+  // No faults, but some instances fail until their hosts are upgraded, and three hosts have an
+  // election. Some hosts follow the rules of release 0.11, and one may ask only after all others.
+  frail,
 };
 
 SimReport run_rollout_simulation(std::uint64_t seed, RolloutDay day);
