@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <ranges>
 #include <set>
 #include <tuple>
 #include <variant>
@@ -498,10 +499,9 @@ Result<std::string> rollout::find_host_of(Store& store, const std::string& name,
   Result<std::string> id = find_host_id(*hosts, text, HostRecord::Kind::rollout, name);
   if (id || id.error().code != Errc::not_found) return id;
   std::vector<std::string> ids;
-  for (const KnownHost& host : *hosts) {
-    for (const HostRecord& one : host.records) {
-      if (one.kind == HostRecord::Kind::rollout && one.item == name) ids.push_back(one.id);
-    }
+  for (const HostRecord& one :
+       *hosts | std::views::transform(&KnownHost::records) | std::views::join) {
+    if (one.kind == HostRecord::Kind::rollout && one.item == name) ids.push_back(one.id);
   }
   const std::string why = snapshot->plan->has_list ? " is not in the list of hosts"
                                                    : " has never asked " + name + " for a permit";

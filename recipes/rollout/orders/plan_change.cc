@@ -16,7 +16,7 @@ RolloutPlan PlanChange::applied_to(RolloutPlan plan) const {
 // too, because waiting hosts would otherwise get the new version without that protection. Even
 // --reset keeps the maintenance windows and blackouts, so that hosts do not upgrade at any hour.
 Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
-                                           const RolloutTerms& stored) const {
+                                           const RolloutState& stored) const {
   const bool starts = kind == RolloutOrder::Kind::start;
   RolloutPlan plan = stored.plan;
   const RolloutPlan own = named();
@@ -64,16 +64,18 @@ Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
   return plan;
 }
 
-Result<void> PlanChange::commit(const Rollout& rollout, RolloutOrder::Kind kind) const {
+Result<RolloutPlan> PlanChange::commit(const Rollout& rollout, RolloutOrder::Kind kind,
+                                       const Check& check) const {
   constexpr int kMostTries = 20;
   const bool starts = kind == RolloutOrder::Kind::start;
   const bool names_times = !named().windows.empty() || !named().blackouts.empty();
   for (int tries = 1;; ++tries) {
-    Result<RolloutTerms> stored = rollout.terms();
-    if (!stored && starts && stored.error().code == Errc::not_found) stored = RolloutTerms{};
+    Result<RolloutState> stored = rollout.status();
+    if (!stored && starts && stored.error().code == Errc::not_found) stored = RolloutState{};
     if (!stored) return stored.error();
-    const Result<RolloutPlan> plan = plan_after(kind, *stored);
-    if (!plan) return plan.error();
+    Result<RolloutPlan> plan = plan_after(kind, *stored);
+    if (!plan) return plan;
+    if (auto good = check ? check(*stored, *plan) : Result<void>(); !good) return good.error();
     const bool inherited = starts && !resets_ && stored->revision != 0;
     const bool replaces_list = names_hosts_ || (starts && named().fleet != 0);
     const Result<void> done = rollout.order({.kind = kind,
@@ -82,7 +84,7 @@ Result<void> PlanChange::commit(const Rollout& rollout, RolloutOrder::Kind kind)
                                              .if_revision = stored->revision,
                                              .inherited = inherited,
                                              .local_zone = names_times ? local_zone_name() : ""});
-    if (done) return {};
+    if (done) return plan;
     Error error = done.error();
     // Windows stay even after --reset, so the time at which they are checked does not matter here.
     if (inherited && error.code == Errc::invalid_argument && named().check(/*now_ms=*/0)) {

@@ -28,16 +28,17 @@ class PlanChange {
   // Stops `rollout start` from copying safety settings from the stored plan.
   void reset() { resets_ = true; }
 
-  // Returns the plan that results from a `start` or `set`. Errors: invalid_argument.
-  Result<RolloutPlan> plan_after(RolloutOrder::Kind kind, const RolloutTerms& stored) const;
   // Returns a plan with the settings passed to set(), and with the defaults for all others.
   RolloutPlan named() const { return applied_to({}); }
 
-  // Stores the result of plan_after(), and retries if another operator changes the plan meanwhile.
-  // Blocks, and returns the errors of Rollout::order().
-  Result<void> commit(const Rollout& rollout, RolloutOrder::Kind kind) const;
+  // Stores the plan that results from a `start` or `set`, and retries if another operator changes
+  // the plan meanwhile. Blocks. Errors: invalid_argument, and those of `check` and of order().
+  using Check = std::function<Result<void>(const RolloutState& before, const RolloutPlan& after)>;
+  Result<RolloutPlan> commit(const Rollout& rollout, RolloutOrder::Kind kind,
+                             const Check& check = {}) const;
 
  private:
+  Result<RolloutPlan> plan_after(RolloutOrder::Kind kind, const RolloutState& stored) const;
   RolloutPlan applied_to(RolloutPlan plan) const;
 
   std::vector<std::function<void(RolloutPlan&)>> edits_;

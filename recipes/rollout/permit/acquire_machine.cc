@@ -240,14 +240,14 @@ AcquireMachine::Step AcquireMachine::next_step_in_queue(Instant now, const Readi
   CONCLAVE_CHECK(!snapshot.hold && reading.find(RolloutReason::window_closed) == nullptr,
                  "a host that may not start is queued");
   if (lease_.id == 0) return Step::get_lease;
-  if (!lease_.zone.queue.empty() && !reading.zone.taken) return Step::join_zone;
+  if (!lease_.zone.queue.empty() && !reading.zone.taken) return Step::join;
   const bool zone_full = reading.find(RolloutReason::zone_full) != nullptr;
   if (!reading.gate.taken) {
-    if (!reading.zone.ahead.empty()) return Step::wait_in_zone;
-    return zone_full ? Step::wait_for_zone : Step::join_gate;
+    if (!reading.zone.ahead.empty()) return Step::wait_behind;
+    return zone_full ? Step::wait_as_first : Step::join;
   }
   if (zone_full) return Step::leave_gate;
-  if (!reading.gate.ahead.empty()) return Step::wait_in_gate;
+  if (!reading.gate.ahead.empty()) return Step::wait_behind;
   // Any other obstacle also refuses the hosts behind this one.
   if (reading.find(RolloutReason::keep_up) != nullptr && reading.obstacles.size() == 1 &&
       phase_ != Phase::yielding) {
@@ -280,23 +280,17 @@ void AcquireMachine::take_step(Clocks clocks, Reading& reading) {
                                                request_.ttl,
                                                clocks.now + machine::kRequestTimeout});
       return;
-    case Step::join_zone:
-      return join_queue(clocks, reading.snapshot, lease_.zone);
-    case Step::join_gate:
-      return join_queue(clocks, reading.snapshot, lease_.gate);
+    case Step::join:
+      return join_queue(clocks, reading);
     case Step::leave_gate:
       return send(clocks, Request::update, {.success = {Delete{lease_.gate.key}}});
     case Step::yield:
       phase_ = Phase::yielding;
       return read(clocks);
-    case Step::wait_in_zone:
-      return wait(clocks, reading, reading.zone.ahead, false);
-    case Step::wait_for_zone:
-      return wait(clocks, reading, keys_.holders, true);
-    case Step::wait_in_gate:
-      return wait(clocks, reading, reading.gate.ahead, false);
+    case Step::wait_behind:
+      return wait(clocks, reading, (reading.gate.taken ? reading.gate : reading.zone).ahead, false);
     case Step::wait_as_first:
-      return wait(clocks, reading, keys_.shared, true);
+      return wait(clocks, reading, reading.gate.taken ? keys_.shared : keys_.holders, true);
   }
 }
 
@@ -414,18 +408,14 @@ void AcquireMachine::write_note(Clocks clocks, const Reading& reading) {
   send(clocks, Request::note, std::move(txn));
 }
 
-void AcquireMachine::join_queue(Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket) {
-  if (ticket.key.empty()) {
-    ticket.key = ticket.queue + lease_.rank + semaphore::ticket(snapshot.revision, random_.next());
-  }
-  const Waiter waiter{request_.id,
-                      request_.zone,
-                      since_ms_,
-                      0,
-                      request_.drain_host,
-                      request_.drain_aliases,
-                      request_.fingerprint,
-                      request_.drain_names};
+void AcquireMachine::join_queue(Clocks clocks, const Reading& reading) {
+  QueueTicket& ticket = lease_.zone.queue.empty() || reading.zone.taken ? lease_.gate : lease_.zone;
+  const std::int64_t revision = reading.snapshot.revision;
+  if (ticket.key.empty())
+    ticket.key = ticket.queue + lease_.rank + semaphore::ticket(revision, random_.next());
+  const RolloutRequest& own = request_;
+  const Waiter waiter{own.id,         own.zone,          since_ms_,       0,
+                      own.drain_host, own.drain_aliases, own.fingerprint, own.drain_names};
   send(clocks, Request::update,
        {.success = {Put{ticket.key, session::encode_record(waiter), lease_.id}}});
 }
@@ -523,7 +513,7 @@ void AcquireMachine::on_watch(Clocks clocks, machine::WatchId id, const WatchNot
   using Kind = WatchNotice::Kind;
   if (phase_ == Phase::ended || notice.kind == Kind::created || notice.kind == Kind::progress)
     return;
-  if (Watches::is_of_instances(id)) services_.on_instance_changed();
+  if (static_cast<std::size_t>(id) >= Watches::kFirstInstanceSlot) services_.on_instance_changed();
   if (notice.kind != Kind::events) {
     if (notice.error.reason == ErrorReason::store_replaced) had_outage_ = true;
     watches_.on_ended(id);
@@ -579,9 +569,8 @@ void AcquireMachine::apply_survey(Clocks clocks) {
   const bool went_first = goes_first(reading);
   const bool was_away = std::exchange(survey_.is_away, !survey->left_drains().empty());
   survey_.missing_from = survey->missing_from();
-  const Instant yields_until = survey_.leader_yields_until.value_or(clocks.now + kLongestYield);
-  survey_.leader_yields_until =
-      survey->would_move_leader() ? std::optional(yields_until) : std::nullopt;
+  if (!survey_.leader_yields_until) survey_.leader_yields_until = clocks.now + kLongestYield;
+  if (std::ranges::none_of(survey->groups, &Group::can_hand_over)) survey_.leader_yields_until = {};
   const bool awaits_canary = went_first && !goes_first(reading);
   const bool has_new_names = learn_names(*survey);
   const auto is_own = [this](const Holder& one) { return is_for_same_machine(one, request_); };

@@ -105,13 +105,10 @@ class AcquireMachine {
     refuse,
     stay_out,  // Wait in no queue.
     get_lease,
-    join_zone,
-    join_gate,
+    join,  // The queue of its zone, and then the main queue.
     leave_gate,
     yield,  // Move to a lane.
-    wait_in_zone,
-    wait_for_zone,
-    wait_in_gate,
+    wait_behind,
     wait_as_first
   };
   // The latest transaction that this host has sent to take a permit.
@@ -175,7 +172,7 @@ class AcquireMachine {
   void take_step(machine::Clocks clocks, Reading& reading);
   std::optional<Waiter> note_to_store(const Reading& reading) const;
   void write_note(machine::Clocks clocks, const Reading& reading);
-  void join_queue(machine::Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket);
+  void join_queue(machine::Clocks clocks, const Reading& reading);
   bool goes_first(const Reading& reading) const;
   bool goes_last(Instant now, const Reading& reading) const;
   std::optional<std::string> need_to_store(const Reading& reading) const;

@@ -11,7 +11,6 @@ namespace conclave::rollout {
 namespace {
 
 constexpr std::size_t kBlockerWatchSlot = 1;
-constexpr std::size_t kFirstInstanceSlot = 4;
 constexpr std::size_t kMostWatchSlots = 34;
 constexpr Duration kRevokeTimeout = std::chrono::seconds(1);
 
@@ -99,10 +98,6 @@ std::vector<Watches::Update> Watches::set(const Keys& keys, const Snapshot& snap
                              .seen_revision = revision}});
   }
   return updates;
-}
-
-bool Watches::is_of_instances(machine::WatchId id) {
-  return static_cast<std::size_t>(id) >= kFirstInstanceSlot;
 }
 
 bool Watches::wakes_host(const Keys& keys, machine::WatchId id,

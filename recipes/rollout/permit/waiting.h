@@ -57,6 +57,7 @@ struct QueueLease {
 // What a waiting host watches, and which events there concern it.
 class Watches {
  public:
+  static constexpr std::size_t kFirstInstanceSlot = 4;
   using Update = std::variant<machine::StartWatch, machine::StopWatch>;
   struct Target {
     std::string key{};  // A key that ends with a slash is watched as a prefix; "" is not watched.
@@ -67,7 +68,6 @@ class Watches {
   // and `instances`. Returns the watches to start and to stop.
   std::vector<Update> set(const Keys& keys, const Snapshot& snapshot, const std::string& blocker,
                           const std::vector<Target>& instances);
-  static bool is_of_instances(machine::WatchId id);
   void on_ended(machine::WatchId id) { watched_.at(static_cast<std::size_t>(id)).clear(); }
   bool wakes_host(const Keys& keys, machine::WatchId id, const std::vector<Event>& events) const;
 

@@ -27,11 +27,6 @@ bool could_lead_elsewhere(const Group::Member& member) {
   return !member.is_own && member.may_lead;
 }
 
-bool can_hand_over(const Group& group) {
-  return std::ranges::any_of(group.members, leads_here) &&
-         std::ranges::any_of(group.members, could_lead_elsewhere);
-}
-
 bool is_permit_of(const Holder& permit, const Group& group, const Group::Member& member) {
   if (permit.groups.empty()) return is_permit_at(permit, member.hosts);
   return std::ranges::count(permit.groups, group.line_of(member)) > 0;
@@ -68,7 +63,7 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
   }
   if (busy && group.has_positions) return busy;
   // The end of a pause lets a leader hand over, which helps only if another machine can lead.
-  if (group.is_paused && group.has_positions && can_hand_over(group)) {
+  if (group.is_paused && group.has_positions && group.can_hand_over()) {
     return RolloutRefusal{RolloutReason::group_busy, refuses + "during its pause" + resume};
   }
   // Waiting for the members' health cannot help a group that is too small anyway.
@@ -95,7 +90,7 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
 std::optional<RolloutRefusal> health_obstacle(const ServiceGroup& service,
                                               const std::vector<Group>& groups) {
   if (!service.serving.empty() || service.unavailable.empty()) return std::nullopt;
-  for (const Group& group : groups | std::views::filter(can_hand_over)) {
+  for (const Group& group : groups | std::views::filter(&Group::can_hand_over)) {
     for (const Group::Member& member : group.members | std::views::filter(could_lead_elsewhere)) {
       const auto is_its = [&](const Instance& one) {
         return member.name.starts_with(one.address + "@");
@@ -123,7 +118,7 @@ std::optional<RolloutRefusal> leader_cooldown(const Keys& keys, const Snapshot& 
     return std::nullopt;
   }
   for (const Group& group : survey.groups) {
-    if (!can_hand_over(group)) continue;
+    if (!group.can_hand_over()) continue;
     return RolloutRefusal{RolloutReason::group_busy,
                           formatted("this host leads {}, and its command has said \"not now\" "
                                     "within the last hour; to try again at once, run {}",
@@ -147,6 +142,11 @@ void Group::mark_own(const std::vector<Match>& matches) {
 bool Group::cannot_spare_host() const {
   return std::ranges::count(members, false, &Member::is_own) < needed ||
          std::ranges::none_of(members, could_lead_elsewhere);
+}
+
+bool Group::can_hand_over() const {
+  return std::ranges::any_of(members, leads_here) &&
+         std::ranges::any_of(members, could_lead_elsewhere);
 }
 
 std::vector<std::string> GroupSurvey::lines() const {
@@ -182,10 +182,6 @@ std::set<std::string> GroupSurvey::missing_from() const {
     }
   }
   return ids;
-}
-
-bool GroupSurvey::would_move_leader() const {
-  return std::ranges::any_of(groups, can_hand_over);
 }
 
 std::vector<std::string> elections_in(const std::vector<std::string>& lines) {

@@ -44,6 +44,7 @@ struct Group {
   void mark_own(const std::vector<Match>& matches);
   // Whether the group would be too small without the host, even if all members were healthy.
   bool cannot_spare_host() const;
+  bool can_hand_over() const;  // Whether the host leads, and another machine may lead.
 };
 
 // A permit that the host's machine holds in another rollout.
@@ -92,7 +93,6 @@ struct GroupSurvey {
   // Returns the ids of the groups that the host's upgrade may repair: the services whose checks it
   // fails and, if it is away, the groups in which it is drained or unhealthy.
   std::set<std::string> missing_from() const;
-  bool would_move_leader() const;
 
   // Returns one line for each group that this host belongs to. The lines are stored in its permit.
   std::vector<std::string> lines() const;

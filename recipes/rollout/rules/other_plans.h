@@ -17,10 +17,6 @@ namespace conclave::rollout {
 // Adds another rollout to the survey for `request`. `kvs` are its keys below Keys::shared.
 void add_other_plan(const Keys& keys, const std::vector<KeyValue>& kvs,
                     const RolloutRequest& request, GroupSurvey& survey);
-inline void add_other_plan(const Keys& keys, const std::vector<KeyValue>& kvs,
-                           const std::string& id, GroupSurvey& survey) {
-  add_other_plan(keys, kvs, RolloutRequest{.id = id}, survey);
-}
 
 // Whether a permit of another rollout is for the machine that makes `request`.
 bool is_for_same_machine(const Holder& permit, const RolloutRequest& request);

@@ -61,31 +61,25 @@ void warn_operator(const std::string& text) {
   say("warning: " + printable(text));
 }
 
-// Empty if the plan has no list of hosts, or lists this one.
-std::string why_unlisted(const RolloutPlan& plan, const std::string& id) {
-  if (plan.hosts.empty() || std::ranges::count(plan.hosts, id, &RolloutPlan::Host::id) > 0)
-    return "";
-  const auto ids = plan.hosts | std::views::transform(&RolloutPlan::Host::id);
-  return printable(id + " is not in the list of hosts" +
-                   rollout::nearest_name(id, {std::from_range, ids}));
-}
-
 // Every other host would wait for ever for a canary that cannot run.
 Result<void> check_canaries_can_run(const RolloutState& before, const RolloutPlan& plan,
                                     bool are_named) {
   const bool is_new = before.plan.version != plan.version;
   if (!is_new && before.plan.hosts == plan.hosts) return {};
+  const auto ids = plan.hosts | std::views::transform(&RolloutPlan::Host::id);
   for (const std::string& canary : plan.canaries) {
     const auto found = std::ranges::find(before.hosts, canary, &RolloutHost::id);
     const RolloutHost host = found == before.hosts.end() ? RolloutHost() : *found;
     const bool has_passed =
         host.state == RolloutHost::State::done || host.state == RolloutHost::State::skipped;
     if (has_passed && !is_new) continue;
-    std::string why = why_unlisted(plan, canary);
+    std::string why;
+    if (!ids.empty() && !std::ranges::contains(ids, canary))
+      why = " is not in the list of hosts" + rollout::nearest_name(canary, {std::from_range, ids});
     if (has_passed && !are_named && host.note.starts_with(rollout::kRetiredReason))
-      why = printable(canary) + " is retired";
+      why = " is retired";
     if (why.empty()) continue;
-    return usage_error("the canary " + why +
+    return usage_error("the canary " + printable(canary + why) +
                        (is_new ? "; name another with --canary, or give --canary none"
                                : "; list the canary, or skip it first"));
   }
@@ -166,15 +160,10 @@ void advise_keep_up(Client& client, const RolloutState& state) {
 Result<void> give_order(Store& store, const Rollout& rollout, const OrderFlags& flags) {
   const RolloutOrder& order = flags.order;
   if (!rollout::has_plan(order)) return rollout.order(order);
-  Result<RolloutState> before = rollout.status();
-  if (!before && order.kind == OrderKind::start && before.error().code == Errc::not_found)
-    before = RolloutState{};
-  if (!before) return before.error();
-  const Result<RolloutPlan> after = flags.settings.plan_after(order.kind, {before->plan});
+  const auto after = flags.settings.commit(rollout, order.kind, [&](auto& before, auto& plan) {
+    return check_safeguards(store, before, plan, flags);
+  });
   if (!after) return after.error();
-  Result<void> done = check_safeguards(store, *before, *after, flags);
-  if (done) done = flags.settings.commit(rollout, order.kind);
-  if (!done) return done;
   std::ranges::for_each(flags.remarks.warnings, warn_operator);
   if (!flags.remarks.doubt.empty()) warn_operator(flags.remarks.doubt);
   const RolloutPlan named = flags.settings.named();
