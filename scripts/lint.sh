@@ -66,7 +66,8 @@ shell_scripts | sed '/^hooks\//d' | xargs -r shellcheck
 hooks | xargs -r -n 1 -P "${JOBS:-$(nproc)}" shellcheck --external-sources --check-sourced --enable=check-unassigned-uppercase
 { ending_in py; run_by python3; } | xargs -r "$linters/pyflakes"
 ending_in py | { grep -v '^tests/' || true; } | xargs -r "$linters/mypy" --strict --cache-dir=/dev/null --no-error-summary
-if ending_in py | grep '^python/' > /dev/null; then
+if ending_in py | grep -e '^python/' -e /exact_types.py > /dev/null; then
+  MYPYPATH=python "$linters/mypy" --strict --cache-dir=/dev/null --no-error-summary tests/system/python/exact_types.py
   "$linters/ruff" check --quiet --no-cache python
   "$linters/ruff" format --quiet --no-cache --diff python
 fi

@@ -3,6 +3,7 @@
 Any process may die, or start during an outage. dispatcher.cc is the same program in C++.
 """
 
+import contextlib
 import sys
 import time
 
@@ -18,14 +19,17 @@ def assign(term: conclave.Term, jobs: conclave.View, workers: conclave.Service) 
     living = {worker.id.encode() for worker in workers.instances()}
     for job, owner in jobs.items():
         if living and owner not in living:
-            # The condition keeps a cache that lags from bringing a finished job back.
-            term.commit({job: workers.pick().id}, if_value={job: owner})
+            worker = workers.pick()
+            # The job may have been finished since the cache saw it, and the worker may have died.
+            term.commit({job: worker.id}, if_value={job: owner}, if_revision=worker.guard)
 
 
 def lead(c: conclave.Connection, jobs: conclave.Cache, name: str) -> None:
     workers = c.service("workers", in_background=True)
     for term in c.election("dispatcher").terms(name):
         say(f"{name} leads")
+        with contextlib.suppress(conclave.Unavailable):
+            jobs.sync()  # The cache may still lack the last assignments of the former leader.
         while not term.over.wait(0.1):
             try:
                 assign(term, jobs.view(), workers)

@@ -635,8 +635,9 @@ class Semaphore(Contender[Permit]):
     _hold_type = Permit
 
     async def set_limit_async(self, limit: int) -> None:
-        """Stores another limit for all users. Holders keep their permits."""
+        """Stores another limit. Holders stay, and others who give the old `limit` are refused."""
         request = {"op": "set_limit", "name": self._request["name"], "limit": limit}
         await self._link.call_async(request)
+        self._request = {**self._request, "limit": self._request["limit"] and limit}
 
     set_limit = blocking(set_limit_async)

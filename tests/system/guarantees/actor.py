@@ -46,7 +46,8 @@ def work(terms, held, resource, write):
         if order["verb"] != "write":
             return order["verb"] == "finish"
         try:
-            report("wrote no" if write(order["value"]) is False else "wrote yes")
+            write(order["value"])
+            report("wrote yes")
         except conclave.Error:
             report("wrote no")
 
@@ -79,8 +80,15 @@ def hold_shard(connection, terms):
             continue
         shard = shards[0]
         with using_resource() as resource:
-            work(terms, shard, resource, lambda value: connection.commit({f"data/{terms['name']}": value}, if_revision=shard.guard))
+            work(terms, shard, resource, lambda value: shard.put(f"data/{terms['name']}", value))
         return
+
+
+def hold_job(connection, terms):
+    job = connection.once(terms["name"], every=86400, attempts=int(terms["attempts"]), standby=terms["standby"] == "1")
+    with contextlib.suppress(conclave.NotDue), job as run:
+        if not work_with_subprocess(terms, run):
+            raise conclave.Stopped
 
 
 def contender(connection, terms, writer):
@@ -108,6 +116,8 @@ def act(connection, order):
             hold_task(connection, order)
         case "hold", "shard":
             hold_shard(connection, order)
+        case "hold", "once":
+            hold_job(connection, order)
         case "hold", _:
             with contender(connection, order, writer=order["writer"] == "1") as held:
                 work_with_subprocess(order, held)

@@ -37,3 +37,8 @@ conclave_python_test(python_monitoring processes monitoring_test)
 conclave_python_test(python_cache processes cache_test.Cache cache_test.Freshness cache_test.Restore
   cache_test.Cost)
 conclave_python_test(python_cache_on_etcd long cache_test.CacheOnEtcd cache_test.FreshnessOnEtcd)
+conclave_python_test(python_locks processes locks_test.Locks)
+conclave_python_test(python_once processes once_test.Jobs)
+conclave_python_test(python_conditions processes conditions_test.Conditions)
+conclave_python_test(python_locks_and_jobs_on_etcd long locks_test.LocksOnEtcd once_test.JobsOnEtcd
+  conditions_test.ConditionsOnEtcd)

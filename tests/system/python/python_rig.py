@@ -1,4 +1,6 @@
 """A store, connections and Python programs. After each test, no key of a recipe and no child process may be left."""
+import base64
+import json
 import logging
 import os
 import pathlib
@@ -16,6 +18,7 @@ import conclave  # noqa: E402
 
 # The programs that the tests start can run under another version of Python.
 PYTHON = os.environ.get("CONCLAVE_TEST_PYTHON", sys.executable)
+PRESENCE = "/+seen:"  # This record of an instance is meant to outlast a death, so that `status` can report it.
 
 
 class PythonRig(Rig):
@@ -40,7 +43,8 @@ class PythonRig(Rig):
         self.until("the end of all keys", lambda: not self.leased_keys())
 
     def leased_keys(self) -> bool:
-        return '"lease":' in self.output("--namespace", "", "get", "", "--prefix", "-w", "json").replace('"lease":0', "")
+        keys = json.loads(self.output("--namespace", "", "get", "", "--prefix", "-w", "json")).get("kvs", [])
+        return any(key.get("lease") and PRESENCE.encode() not in base64.b64decode(key["key"]) for key in keys)
 
     def children(self, parent: int | None = None) -> list[int]:
         """The running processes `conclave pipe` of this test."""
@@ -64,7 +68,7 @@ class PythonRig(Rig):
         return self.folder / name
 
     def queue(self, name: str) -> list[str]:
-        return self.output("get", "--prefix", f"{name}/", "--keys-only").split()
+        return [key for key in self.output("get", "--prefix", f"{name}/", "--keys-only").split() if PRESENCE not in key]
 
     def program(self, *words: object) -> Process:
         """Runs a function of holders.py."""

@@ -9,6 +9,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/once/next_ask.h"
+
 namespace conclave::once {
 namespace {
 
@@ -28,6 +30,29 @@ JobRun run_of(std::int64_t tick_ms, State state, std::int64_t attempt = 1) {
 
 JobRun run_after(const Decision& decision, State state) {
   return {.tick_ms = decision.tick_ms, .regular_ms = decision.regular_ms, .state = state};
+}
+
+TEST(NextAsk, AServiceThatStartsAtAnyTimeBeginsNoTickEarly) {
+  for (const State state : {State::running, State::succeeded, State::failed, State::died}) {
+    const JobRun newest = run_of(kNoon, state);
+    for (std::int64_t now_ms = kNoon - kHour; now_ms < kNoon + 3 * kHour; now_ms += kMinute) {
+      const std::int64_t next_ms = next_ask_ms(newest, now_ms, kHour);
+      EXPECT_EQ(next_ms, std::max(now_ms / kHour * kHour, kNoon) + kHour);
+      EXPECT_FALSE(is_early(newest, next_ms, kHour));
+      const Decision decision = decide(newest, ask_at(now_ms));
+      const bool is_due = decision.state == TickState::due;
+      const bool is_retry = decision.attempt > 1;
+      if (is_due) {
+        EXPECT_EQ(is_early(newest, now_ms, kHour), !is_retry && now_ms < kNoon + kHour);
+      }
+    }
+  }
+}
+
+TEST(NextAsk, ATickFromAWrongClockStopsNoService) {
+  const JobRun future = run_of(kNoon + 100 * kHour, State::succeeded);
+  EXPECT_FALSE(is_early(future, kNoon, kHour));
+  EXPECT_EQ(next_ask_ms(future, kNoon, kHour), kNoon + kHour);
 }
 
 TEST(Tick, TheFirstToAskGivesItItsTime) {
