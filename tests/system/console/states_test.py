@@ -230,7 +230,7 @@ class States(Acting):
         self.sees("no task-00", "pre")
         self.act("Retry", "task-00", ["tasks", "retry", "q", "task-00"])
         self.sees("1 waiting, 0 running, 69 failed")
-        self.misses("task-00")
+        self.sees("Waits for a retry task-00")
         self.sees("task-01")
 
     def test_a_rollout_invents_no_host_and_shows_why_one_has_failed(self) -> None:
