@@ -141,7 +141,8 @@ class Pages(Acting):
             self.sees(str(position), "tbody")
             self.sees("Leader first")
         self.sees("lag 300", "td[data-title=Position]")
-        self.do("elect", "db", "--step-down")
+        self.act("Hand over", "second", ["elect", "db", "--hand-over", "second"])
+        self.sees("second was behind the leader", "#toast")
         self.sees("hand-over", "tbody")
         bars = "return [...document.querySelectorAll('.track i')].map((bar) => bar.getBoundingClientRect())"
         self.until("two bars of which the first ends before the second begins",

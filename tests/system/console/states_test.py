@@ -258,14 +258,15 @@ class States(Acting):
             return self.output("discover", "web", "-w", "addr").split()
         instances = {f"+svc/web/{name}/instance": fields(address=f"{address}:80", host=host, own_address=1)
                      for name, host, address in [("a", "web-1", "10.0.0.1"), ("b", "web-1", "10.1.0.1"), ("c", "web-2", "10.0.0.2")]}
-        self.put_all(instances)
+        stale = fields(**{"key.0": "+svc/api/stale/instance", "address.0": "web-1:81"})
+        self.put_all(instances | {"+missing/bridge-1": stale})
         self.visit("host?name=web-1")
         self.act("Drain all", "", ["override", "--host", "web-1"])
         self.assertEqual(addresses(), ["10.0.0.2:80"])
         self.assertEqual(self.output("override", "--host", "10.1.0.1", "--clear"), "web b\n")
         self.do("del", "+svc/web/a/instance")
         self.do("del", "+svc/web/b/instance")
-        self.assertEqual(self.output("override", "--host", "web-1", "--clear"), "web a\n")
+        self.assertEqual(self.output("override", "--host", "web-1", "--clear"), "api stale\nweb a\n")
         self.assertEqual(self.conclave("override", "--host", "web-9").wait(), 1)
 
         self.store_call("lease/grant", {"TTL": 600, "ID": 7})

@@ -168,7 +168,10 @@ class Rollouts(StatusRig):
         self.until("its end", lambda: "c:80" not in self.output("discover", "web"))
         self.do("rollout", "start", "os", "--version", 1, "--fleet", 3, "--keep-up", "web=2")
         blocked = "is blocked by keep-up web=2: only 1 instance would stay up; web/c is gone"
-        self.assertEqual(self.findings(), {"!os blocked": blocked})
+        self.until("the loss", lambda: "!web lost" in self.findings())
+        lost = "has lost c on c; to forget an instance: conclave override web c --clear"
+        self.assertEqual(self.findings(), {"!os blocked": blocked, "!web lost": lost})
+        self.console_shows("service&name=web", lost)
         self.assertIn(blocked, self.run_conclave("rollout", "wait", "os", "--timeout", 0).stderr)
         self.console_shows("overview", blocked)
         self.register("c")

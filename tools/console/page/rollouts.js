@@ -4,7 +4,7 @@ import {
   alerts, badge, bar, card, chosenChip, empty, facts, grid, heading, legend, listPage, more, searchBox, stacked, table, time,
   unknownItems,
 } from "./parts.js";
-import { link, now, state } from "./state.js";
+import { here, link, now, state } from "./state.js";
 import { capital, counted, duration, number } from "./text.js";
 
 /** @param {RolloutSummary} rollout */
@@ -75,7 +75,7 @@ function hostRow({ name, may, may_retire, version }, host) {
     h(".badges", null, badge(host.state), host.held && badge("held")),
     [host.note || (host.never_asked && "Has never asked"),
       isAtWork && host.deadline_ms > 0 && [host.note ? "; deadline " : "deadline ", time(host.deadline_ms)],
-      host.output && h("a.remark", { href: link({ view: "rollout", name, chosen: id }) }, " Show output")],
+      host.output && !state.route.chosen && h("", null, h("a", { href: here({ chosen: id }) }, "Show output"))],
     time(host.since_ms),
     [
       ["failed", "overdue", "skipped", "done"].includes(host.state) && actionButton(may, {
