@@ -24,6 +24,7 @@ std::string Presence::encode(std::uint64_t cluster_id, LeaseId lease) const {
   session::Fields fields;
   fields.set("instance", instance);
   fields.set("size", size);
+  fields.set("newest", newest);
   fields.set("home", home_text(cluster_id, lease));
   // Release 0.11 reports every key of a service that is neither an instance nor an override.
   return fields.encode() + "reason=a presence record, which overrides nothing\nweight=100\n";
@@ -31,7 +32,7 @@ std::string Presence::encode(std::uint64_t cluster_id, LeaseId lease) const {
 
 Presence Presence::of(const KeyValue& record) {
   const session::Fields fields = session::Fields::of(record.value);
-  return {fields.text("instance"), fields.bounded_number("size")};
+  return {fields.text("instance"), fields.bounded_number("size"), fields.bounded_number("newest")};
 }
 
 Census::Census(std::span<const KeyValue* const> keys, std::uint64_t cluster_id) {
@@ -41,7 +42,10 @@ Census::Census(std::span<const KeyValue* const> keys, std::uint64_t cluster_id) 
   };
   std::vector<const KeyValue*> present;
   for (const KeyValue* kv : keys) {
-    if (kv->key.ends_with("/instance") && !kv->value.contains("\nstatus=draining\n")) ++size;
+    if (kv->key.ends_with("/instance") && !kv->value.contains("\nstatus=draining\n")) {
+      ++size;
+      newest = std::max(newest, kv->create_revision);
+    }
     const std::optional<EntryName> name = parse_presence_key(kv->key);
     if (!name) continue;
     if (find(instance_key(name->service, name->id)) != nullptr) {
@@ -57,17 +61,15 @@ Census::Census(std::span<const KeyValue* const> keys, std::uint64_t cluster_id) 
   if (vanished.empty()) return;
   former_size = Presence::of(*std::ranges::min(vanished, {}, &KeyValue::mod_revision)).size;
   if (former_size == 0) former_size = size + std::ssize(vanished);
-  for (const KeyValue* kv : present)
-    largest_count = std::max(largest_count, Presence::of(*kv).size);
+  is_agreed = std::ranges::all_of(present, [this](const KeyValue* record) {
+    const Presence counted = Presence::of(*record);
+    return counted.size == 0 || (counted.size == size && counted.newest == newest);
+  });
 }
 
 bool Census::is_lost(const KeyValue& record) const {
   const std::int64_t counted = Presence::of(record).size;
   return size < former_size && (counted == 0 || size < counted);
-}
-
-bool Census::is_obsolete(const KeyValue& record) const {
-  return !is_lost(record) && size >= largest_count;
 }
 
 std::vector<LostInstance> Census::lost() const {

@@ -13,8 +13,9 @@
 namespace conclave::registry {
 
 struct Presence {
-  std::string instance{};  // see encode_location()
-  std::int64_t size = 0;   // how many instances of the service it has last counted; 0: unknown
+  std::string instance{};   // see encode_location()
+  std::int64_t size = 0;    // how many instances of the service it has last counted; 0: unknown
+  std::int64_t newest = 0;  // the create revision of the newest of them
 
   // The record is valid only in this cluster, and on this lease. So neither a backup nor a mirror
   // brings along instances that then seem lost.
@@ -37,15 +38,16 @@ struct Census {
   bool is_lost(const KeyValue& record) const;
   std::vector<LostInstance> lost() const;
   // Whether the record of a vanished instance is of no more use.
-  bool is_obsolete(const KeyValue& record) const;
+  bool is_obsolete(const KeyValue& record) const { return is_agreed && !is_lost(record); }
 
-  std::int64_t size = 0;  // the instances that are registered, and not draining
+  std::int64_t size = 0;    // the instances that are registered, and not draining
+  std::int64_t newest = 0;  // as in Presence
   // The records of instances that are not registered, and that no override has taken out.
   std::vector<const KeyValue*> vanished{};
   std::int64_t former_size = 0;  // before the first of them vanished
-  // The largest size in the record of a registered instance. One that is above `size` may be dead
-  // already, and has counted both a vanished instance and its replacement.
-  std::int64_t largest_count = 0;
+  // False if a registered instance has not counted the present ones. It may be dead already, and
+  // may have counted both a vanished instance and its replacement.
+  bool is_agreed = true;
 };
 
 }  // namespace conclave::registry

@@ -117,7 +117,8 @@ class PresenceMachine {
     const auto& own = std::get<GetResult>(read.results.at(0)).kvs;
     const auto& all = std::get<GetResult>(read.results.at(1));
     keys_ = all.count;
-    wanted_.size = all.more ? 0 : count_and_tidy(now, all.kvs);
+    wanted_.size = wanted_.newest = 0;
+    if (!all.more) count_and_tidy(now, all.kvs);
     const Put put{key_, wanted_.encode(cluster_id_, lease_), lease_};
     if (own.empty() || own.front().value != put.value) {
       has_written_ = true;
@@ -128,7 +129,7 @@ class PresenceMachine {
         .watch = {prefix_, prefix_end(prefix_), /*start_revision=*/read.revision + 1}});
   }
   // Its requests get no second attempt: whoever counts next sends them again.
-  std::int64_t count_and_tidy(Instant now, const std::vector<KeyValue>& kvs) {
+  void count_and_tidy(Instant now, const std::vector<KeyValue>& kvs) {
     std::vector<const KeyValue*> keys;
     for (const KeyValue& kv : kvs) keys.push_back(&kv);
     const Census census(keys, cluster_id_);
@@ -144,7 +145,8 @@ class PresenceMachine {
             machine::SendTxn{0, {{modified_at(put.key, record->mod_revision)}, {put}}, deadline});
       }
     }
-    return census.size;
+    wanted_.size = census.size;
+    wanted_.newest = census.newest;
   }
 
   std::string key_;

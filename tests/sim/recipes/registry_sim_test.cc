@@ -220,6 +220,7 @@ class RegistrySimulation final : public Simulation {
     if (process.live() && !keeps_id_ && world.chance(3, 4)) copy = process.copy();
     const std::string service = process.shown().service;
     process.executor().crash();
+    if (copy && backup && world.chance(1, 2) && back_up_or_restore(keeps_id_)) checker_.restored();
     // The store may be restored during this delay, so the copy may come from an earlier cluster.
     world.after(world.between(0ms, 8s), [this, service, copy] { add_observer(service, copy); });
   }

@@ -119,7 +119,9 @@ class ServiceSimulation final : public Simulation {
         if (report.counts[recipe] < before[recipe] + 3) fail("too little progress: " + recipe);
       }
     }
-    if (server.store().leases().size() != 6) fail("not every session and registry has one lease");
+    if (server.store().leases().size() != 9) {
+      fail("not every session, registry and presence record has one lease");
+    }
     // A release that was under way when the disks became slow may have missed its deadline.
     if (report.counts["unknown_outcome"] > 3) fail("releases keep timing out");
     for (const char* loss : {"sessions lost", "session_lost", "not_held", "unavailable"}) {

@@ -2,8 +2,9 @@
 import json
 import signal
 import socket
+import urllib.request
 
-from rig import BIN, PEERS, Process, Rig, get
+from rig import BIN, PEERS, Process, Rig
 
 
 class OnConclaved(Rig):
@@ -25,6 +26,13 @@ class OnConclaved(Rig):
         attention = json.loads((self.folder / "status").read_text())["attention"]
         return "".join(one["text"] for one in attention if one["kind"] == "lost" and one["problem"])
 
+    def metrics(self, port: int) -> str:
+        try:
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.1:{port}/metrics") as page:
+                return str(page.read().decode())
+        except OSError:
+            return ""
+
     def test_a_loss_lasts_until_it_is_made_good_or_forgotten(self) -> None:
         port = self.port()
         self.conclave("console", "--listen", f"127.0.0.1:{port}")
@@ -32,7 +40,7 @@ class OnConclaved(Rig):
         self.until("the records", lambda: self.records() == ["3"] * 3)
         a.kill()
         self.until("the loss", lambda: f"has lost a on {socket.gethostname()}" in self.losses())
-        self.until("the metric", lambda: 'conclave_service_lost_instances{name="web"} 1' in get(port, "/metrics")[1])
+        self.until("the metric", lambda: 'conclave_service_lost_instances{name="web"} 1' in self.metrics(port))
         b.terminate()
         b.wait()
         b = self.register("b")
@@ -64,7 +72,7 @@ class OnConclaved(Rig):
                      "role grant-permission a readwrite +svc/web/a/ --prefix", "user grant-role a a", "auth enable"):
             self.do(*line.split())
         process = self.register("a", "--user", "a:secret")
-        self.until("the instance", lambda: "up" in self.output("--user", "root:secret", "discover", "web"))
+        self.until("the instance", lambda: "status=up" in self.output("--user", "root:secret", "get", "--prefix", "+svc/"))
         process.terminate()
         self.assertEqual(process.wait(), 0)
         self.assertEqual(self.output("--user", "root:secret", "get", "--prefix", "+svc/"), "")

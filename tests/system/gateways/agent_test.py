@@ -105,7 +105,7 @@ class Agent(Rig):
         self.register("c")
         self.put("service/maintenance/c?enable=true")
         self.comes_to(a="up", b="up", c="draining")
-        self.start(BIN / "conclave", "--endpoints", self.endpoints, "watch", "--prefix", "+svc/", "--rev",
+        self.start(BIN / "conclave", "--endpoints", self.endpoints, "watch", "+svc/web/a", "+svc/web/d", "--rev",
                    json.loads(self.output("get", "x", "-w", "json"))["header"]["revision"] + 1, output="changes")
         for round_number, number in enumerate((signal.SIGTERM, signal.SIGKILL), 1):
             agent.send_signal(number)
@@ -122,6 +122,17 @@ class Agent(Rig):
         self.until("a store", lambda: self.conclave("get", "x").wait() == 0)
         self.comes_to(a="up", b="up", c="draining")
 
+    def test_only_an_agent_that_dies_loses_its_instances(self) -> None:
+        for number, is_lost in (signal.SIGTERM, False), (signal.SIGKILL, True):
+            agent = self.start_agent("--ttl", "2s")
+            self.register("a")
+            self.until("the presence record", lambda: "+seen:" in self.output("get", "--prefix", "+svc/"))
+            agent.send_signal(number)
+            agent.wait()
+            self.comes_to()
+            self.start(BIN / "conclave", "--endpoints", self.endpoints, "status", output="status").wait()
+            self.assertEqual("has lost a@" in (self.folder / "status").read_text(), is_lost)
+
     def test_a_restart_keeps_an_instance_whose_check_outlasts_the_lease(self) -> None:
         answers = threading.Event()
 
@@ -135,7 +146,7 @@ class Agent(Rig):
                 pass
 
         def lease() -> int:
-            found = json.loads(self.output("get", "--prefix", "+svc/", "-w", "json")).get("kvs")
+            found = json.loads(self.output("get", "--prefix", "+svc/web/a", "-w", "json")).get("kvs")
             return int(found[0]["lease"]) if found else 0
 
         server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler))

@@ -208,7 +208,7 @@ class BadDays(Counting):
 
         def is_whole(count: int) -> bool:
             return (len(terms) >= count and terms[-1].held and leaders[-1:] == [("me", terms[-1].fence)]
-                    and web.state == "registered" and len(self.queue("+svc/web")) == 1)
+                    and web.state == "registered" and sum(key.endswith("/instance") for key in self.queue("+svc/web")) == 1)
 
         threading.Thread(target=lead, daemon=True).start()
         threading.Thread(target=lambda: [leaders.append(each) for each in election.follow()], daemon=True).start()
