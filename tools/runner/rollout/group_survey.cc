@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "conclave/base/bytes.h"
-#include "conclave/base/os/fingerprint.h"
+#include "conclave/base/os/host_identity.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/inspect/grants.h"
 #include "conclave/rollout/rules/other_plans.h"

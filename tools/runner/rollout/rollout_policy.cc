@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "conclave/base/os/file.h"
-#include "conclave/base/os/fingerprint.h"
+#include "conclave/base/os/host_identity.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/text.h"

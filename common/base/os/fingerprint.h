@@ -1,3 +1,0 @@
-#pragma once
-
-#include "conclave/base/os/host_identity.h"
