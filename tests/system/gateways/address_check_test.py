@@ -71,6 +71,29 @@ class AddressCheck(Rig):
         filler.connect_ex(self.address)
         self.comes_to("down")
 
+    def test_an_instance_outlasts_the_name_servers_but_not_its_name(self) -> None:
+        """In its own network, no name server runs. So a lookup fails, unless the file of hosts has the name."""
+        if self.start("/usr/bin/unshare", "-rnm", "true").wait() != 0:
+            self.skipTest("no network namespace can be made")
+        self.endpoints = f"unix://{self.folder}/socket"
+        self.start(BIN / "conclaved", "--data-dir", "data", "--listen-client-urls", self.endpoints)
+        files = {"hosts": "127.0.0.1 app.test\n", "resolv.conf": "nameserver 127.0.0.1\n", "nsswitch.conf": "hosts: files dns\n"}
+        for name, text in files.items():
+            (self.folder / name).write_text(text)
+        mounts = "".join(f"mount --bind {name} /etc/{name} && " for name in files)
+        self.start("/usr/bin/unshare", "-rnm", "sh", "-c", mounts + 'PATH=$PATH:/usr/sbin ip link set lo up && exec "$@"', "sh",
+                   BIN / "conclave", "--endpoints", self.endpoints, "register", "web", "app.test:8080", "--fall", "1",
+                   "--check-interval", "50ms", "--check", "echo >> rounds", "--check", "tcp://app.test:8080",
+                   "--", "python3", "-m", "http.server", "--bind", "127.0.0.1", "8080")
+        self.until("the store", lambda: self.conclave("get", "x").wait() == 0)
+        self.comes_to("up")
+        (self.folder / "hosts").write_text("")
+        (self.folder / "rounds").write_text("")
+        self.until("some checks", lambda: len((self.folder / "rounds").read_text()) > 5)
+        self.comes_to("up")
+        (self.folder / "nsswitch.conf").write_text("hosts: files\n")
+        self.comes_to("down")
+
     def test_check_true_checks_nothing(self) -> None:
         self.register("--check", "true")
         self.comes_to("up")
