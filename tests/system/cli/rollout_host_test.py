@@ -294,7 +294,7 @@ class OnConclaved(Fleet):
         (self.folder / "sick").touch()
         self.ends(self.host("a", NOTE, *check), 1)
         self.ends(self.host("a", NOTE, *check), 1)
-        self.assertEqual((self.hosts(), self.obstacles()), ({"a": "failed"}, ["stopped"]))
+        self.assertEqual((self.hosts(), self.obstacles()), ({"a": "failed", "b": "due"}, ["stopped"]))
         self.assertEqual(self.lines(), ["a v1", "b v1", "a v2"])
 
 

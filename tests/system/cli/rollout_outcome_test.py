@@ -160,7 +160,7 @@ class Reports(Candidates):
         for name in "xy":
             self.do("put", f"+svc/web/{name}/instance", f"address={name}:80")
         self.order("start", "--version", "v1", "--fleet", 2, "--keep-up", "web=1")
-        self.order("hold", "a")
+        self.order("hold", "a", "--force")
         self.ends(self.host("b"), 1)
         self.assertRegex(self.order("wait", "--timeout", 2, status=120), "rollout unhold up a\n  b: .*--drain=false")
 
