@@ -129,7 +129,7 @@ class OnConclaved(NamespaceRig):
         self.begin(A, "register web 127.0.0.1:80 --check true")
         self.begin(A, f"semaphore jobs --limit 1 -- sh -c 'echo yes > holds; {WAIT}'")
         self.await_file("holds")
-        self.until("the instance", lambda: any("+svc/" in key for key in self.keys()))
+        self.until("the instance", lambda: any("+seen:" in key for key in self.keys()))
 
         def leased() -> list[str]:
             return [one["key"] for one in json.loads(self.ask("get", "--prefix", A, "-w", "json"))["kvs"] if one.get("lease")]

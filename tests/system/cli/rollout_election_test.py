@@ -31,7 +31,7 @@ class Candidates(Fleet):
 
     def drains(self) -> list[str]:
         keys = self.output("get", "--prefix", "+", "--keys-only").split()
-        return [key for key in keys if "/s/drain/" in key or key.endswith("/override")]
+        return [key for key in keys if "/s/drain/" in key or (key.endswith("/override") and "/+seen:" not in key)]
 
 
 class OnConclaved(Candidates):

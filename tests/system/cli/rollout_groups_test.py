@@ -245,6 +245,8 @@ class Services(Groups):
                      "role add root", "user grant-role root root", "role grant-permission host readwrite +svc/ --prefix",
                      "role grant-permission host readwrite +rollout/up/ --prefix", "auth enable"):
             self.do(*line.split())
+        self.is_refused(2, "api cannot spare this host", "--user", "host:secret")
+        self.do("--user", "root:secret", "del", "+svc/api/1/instance")
         self.ends(self.upgrade(2, NOTE, "--user", "host:secret"))
         self.assertIn("grant-permission ROLE read +rollout/other/ --prefix", self.recent().replace("'", ""))
 
