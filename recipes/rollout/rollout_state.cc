@@ -213,7 +213,7 @@ class ReportReader {
       if (prefix != keys.reports && prefix != keys.postponements && prefix != keys.successes)
         continue;
       const std::string id = Keys::id_in(prefix, kv.key);
-      const auto report = session::decode_record<HostReport>(session::Fields::of(kv.value));
+      auto report = session::decode_record<HostReport>(session::Fields::of(kv.value));
       seen_ms_[id] = std::max({seen_ms_[id], report.since_ms, report.repeated_ms});
       if (prefix == keys.successes) {
         if (state_.plan.is_standing()) state_.successes.push_back({id, report.since_ms});
@@ -223,6 +223,12 @@ class ReportReader {
       } else if (report.token.empty()) {
         add_refusal(id, report, /*still_waits=*/kv.lease != 0);
       } else if (std::ranges::count(snapshot_.holders, report.token, &Holder::token) > 0) {
+        // A restore usually changes the cluster's id. A report of 0.11 does not have that id.
+        const bool is_old = report.cluster == 0 || snapshot_.cluster == 0
+                                ? !snapshot_.restored.empty()
+                                : report.cluster != static_cast<std::int64_t>(snapshot_.cluster);
+        if (is_old || kv.mod_revision < snapshot_.restored_revision)
+          report = {kRestoredActivity, "no word since a restore", report.token, report.since_ms};
         show(listed(id), report);
       }
     }

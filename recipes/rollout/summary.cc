@@ -183,6 +183,12 @@ void add_rollout_findings(summary::Summary& out, const RolloutState& state, std:
                     " exempt from --keep-up, because --drain-host matches no instance",
                 host.since_ms);
   });
+  const auto is_restored = [](const auto& h) { return h.activity == rollout::kRestoredActivity; };
+  if_any_host(out, state, is_restored, [&](const RolloutHost& host, auto count) {
+    out.problem("restored", first_and_more(host.id, count, "has", "have") +
+                                " a permit from before a restore, and may be drained for nothing; "
+                                "to settle that, start its conclave rollout run");
+  });
   add_host_findings(out, state, now_ms);
   if_any_host(out, state, &RolloutHost::never_asked, [&](const RolloutHost& host, auto count) {
     out.notice("never_asked",

@@ -12,6 +12,8 @@ namespace conclave::rollout {
 
 // A value of RolloutState::also_admissible; see rules/needs.h.
 inline constexpr const char* kNeededByCanaries = "any drained host that a refused canary needs";
+// The RolloutHost::activity of a host that has a permit, but has been silent since a restore.
+inline constexpr const char* kRestoredActivity = "restored";
 
 // A rollout's timers are keys that expire with a lease. etcd restarts all lease TTLs when its Raft
 // leader changes, so a reader remembers the timers it has seen, and also times them itself.

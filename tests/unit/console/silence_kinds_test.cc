@@ -241,6 +241,7 @@ TEST(SilencedKinds, OfARolloutsHosts) {
       {"recheck_overdue", {.recheck_overdue = true}},
       {"blocked", {.activity = std::string(name_of(RolloutReason::group_short))}},
       {"silent", {.silent_since_ms = 1}},
+      {"restored", {.activity = "restored"}},
       {"warning", {}}};
   for (const auto& kind : kinds) {
     const auto hosts = [&kind](const Words& ids) {
