@@ -13,7 +13,10 @@ _PAUSE_S = 0.2
 
 
 class Run(Fenced):
-    """A run of a job. It succeeds if its block ends normally, and fails by any exception."""
+    """A run of a job. It succeeds if its block ends normally, and fails by any exception.
+
+    In an outage, its end waits up to a minute to record that. Otherwise the run counts as dead.
+    """
 
     @property
     def attempt(self) -> int:

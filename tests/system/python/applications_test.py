@@ -133,7 +133,7 @@ class Applications(PythonRig):
         send_withdrawal = older._send_withdrawal
 
         def withdraw_after_the_successor():
-            newer._send_withdrawal().wait()
+            newer._send_withdrawal().answered.wait()
             return send_withdrawal()
 
         older._send_withdrawal = withdraw_after_the_successor

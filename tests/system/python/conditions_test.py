@@ -67,6 +67,14 @@ class Conditions(PythonRig):
         self.assertEqual((holds(worker.guard), bool(worker.lost)), (False, False))
         self.assertRaises(conclave.InvalidArgument, holds, self.c.register("workers", "never:1").guard)
 
+    def test_a_registration_is_lost_with_its_child(self) -> None:
+        with self.c.register("workers", "w:1", drain=0) as worker:
+            lost, guard = worker.lost, worker.guard
+            self.c._link.child()._process.kill()
+            self.assertTrue(lost.wait(60))
+            self.until("the new registration", lambda: not worker.lost)
+            self.assertEqual([self.c.commit({}, if_revision=each) for each in (guard, worker.guard)], [False, True])
+
     def test_a_shard_writes_only_while_it_is_held(self) -> None:
         for shards in self.c.shards("mail", "me", count=1, join_delay=0):
             if shards:

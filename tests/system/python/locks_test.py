@@ -87,6 +87,18 @@ class Locks(PythonRig):
         with self.lock() as again:
             self.assertTrue(again.held)
 
+    def test_a_loss_cancels_every_level_of_a_task(self) -> None:
+        async def work() -> None:
+            with self.assertRaises(conclave.Lost):
+                async with self.lock() as outer:
+                    async with self.lock():
+                        self.other.break_lock("a", outer.fence, force=True)
+                        await asyncio.sleep(60)
+                    self.fail("the outer block has gone on")
+            self.assertEqual(asyncio.current_task().cancelling(), 0)
+
+        asyncio.run(work())
+
     def test_threads_that_reenter_exclude_each_other(self) -> None:
         @self.c.lock("a", reentrant=True)
         def count(depth: int) -> None:
