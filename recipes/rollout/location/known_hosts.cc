@@ -157,7 +157,7 @@ void add_host_records(const KeyValue& kv, std::vector<HostRecord>& records) {
     record.has_foreign_address = !fields.has("own_address");
     const bool runs_here = fields.has("runs_here") || fields.text("metadata.external") == "false";
     if (runs_here || !record.has_foreign_address)
-      record.name = fields.text("host");
+      record.name = fields.text("host_name");
     else
       record.fingerprint.clear();
     if (record.aliases.empty()) return;

@@ -53,7 +53,7 @@ std::string name_found(const std::vector<KnownHost>& hosts, const std::string& t
 
 TEST(KnownHosts, OneMachineHasOneName) {
   const std::vector<KeyValue> kvs{
-      instance_at("10.0.0.7:80", "host=Web1.example fingerprint=a/1 own_address=1"),
+      instance_at("10.0.0.7:80", "host_name=Web1.example fingerprint=a/1 own_address=1"),
       instance_at("[2001:DB8:0::7]:80", "fingerprint=a/1 own_address=1"),
       instance_at("10.0.0.7:81", "status=up"),
       stored("+elect/db/c/1", "host=Web1.example label=10.1.0.7:5432 fingerprint=a/1"),
@@ -77,12 +77,12 @@ TEST(KnownHosts, OneMachineHasOneName) {
 
 TEST(KnownHosts, WhatSeveralHostsShareIsAmbiguous) {
   const std::vector<KnownHost> hosts =
-      hosts_in({instance_at("10.0.0.1:80", "host=web.east fingerprint=a/1 own_address=1"),
-                instance_at("172.17.0.1:1", "host=web.east fingerprint=a/1 own_address=1"),
-                instance_at("10.0.0.2:80", "host=web.west fingerprint=a/2 own_address=1"),
-                instance_at("172.17.0.1:2", "host=web.west fingerprint=a/2 own_address=1"),
-                instance_at("10.0.0.3:80", "host=clone fingerprint=b/3 own_address=1"),
-                instance_at("10.0.0.4:80", "host=clone fingerprint=b/4 own_address=1"),
+      hosts_in({instance_at("10.0.0.1:80", "host_name=web.east fingerprint=a/1 own_address=1"),
+                instance_at("172.17.0.1:1", "host_name=web.east fingerprint=a/1 own_address=1"),
+                instance_at("10.0.0.2:80", "host_name=web.west fingerprint=a/2 own_address=1"),
+                instance_at("172.17.0.1:2", "host_name=web.west fingerprint=a/2 own_address=1"),
+                instance_at("10.0.0.3:80", "host_name=clone fingerprint=b/3 own_address=1"),
+                instance_at("10.0.0.4:80", "host_name=clone fingerprint=b/4 own_address=1"),
                 result_of("east", "web.east")});
   ASSERT_EQ(hosts.size(), 4U);
   EXPECT_EQ(name_found(hosts, "clone"),
@@ -94,10 +94,10 @@ TEST(KnownHosts, WhatSeveralHostsShareIsAmbiguous) {
 }
 
 TEST(KnownHosts, ARecordThatWasWrittenForAnotherHostCountsThere) {
-  EXPECT_EQ(outline_of({instance_at("10.0.0.1:80", "host=node fingerprint=a/1 own_address=1"),
-                        instance_at("10.0.0.1:81", "host=box fingerprint=b/2 runs_here=1"),
-                        instance_at("203.0.113.1:80", "host=node fingerprint=a/1 runs_here=1"),
-                        instance_at("10.0.0.9:80", "host=node fingerprint=a/1"),
+  EXPECT_EQ(outline_of({instance_at("10.0.0.1:80", "host_name=node fingerprint=a/1 own_address=1"),
+                        instance_at("10.0.0.1:81", "host_name=box fingerprint=b/2 runs_here=1"),
+                        instance_at("203.0.113.1:80", "host_name=node fingerprint=a/1 runs_here=1"),
+                        instance_at("10.0.0.9:80", "host_name=node fingerprint=a/1"),
                         result_of("switch1", "node"), result_of("switch2", "node")}),
             (Texts{"10.0.0.9: 10.0.0.9:80", "node: 10.0.0.1:80 10.0.0.1:81 203.0.113.1:80",
                    "switch1: switch1", "switch2: switch2"}));
@@ -123,7 +123,7 @@ TEST(KnownHosts, AnyMixOfRecordsInAnyOrderGivesTheTrueHosts) {
       const std::vector<KeyValue> all{
           stored("+elect/db/c/" + name, formatted("host={} label=10.9.9.9:1 {}", name, print)),
           instance_at(formatted("10.0.0.{}:80", n), print + " own_address=1"),
-          instance_at(formatted("172.17.0.1:{}", n), print + " own_address=1 host=" + name),
+          instance_at(formatted("172.17.0.1:{}", n), print + " own_address=1 host_name=" + name),
           stored("+elect/old/m/" + name, formatted("host={} label=x {}0", name, print), 0),
           result_of(formatted("id{}", n), name)};
       for (const KeyValue& kv : all) {
