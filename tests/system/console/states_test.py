@@ -219,9 +219,10 @@ class States(Acting):
         self.assertNotIn("0 keys", self.browser.text())
 
     def test_every_failed_task_can_be_read_and_retried(self) -> None:
-        self.do("tasks", "add", "q", *(f"task-{number:02}" for number in range(70)))
+        # Without successes in between, the worker would pause.
+        self.do("tasks", "add", "q", *(f"{kind}-{number:02}" for number in range(70) for kind in ["task", "good"]))
         self.conclave("tasks", "work", "q", "--retries", 0, "--until-empty", "--keep-errors", "--",
-                      "sh", "-c", 'echo "no $CONCLAVE_TASK_ID" >&2; exit 3').wait()
+                      "sh", "-c", 'case $CONCLAVE_TASK_ID in task*) echo "no $CONCLAVE_TASK_ID" >&2; exit 3; esac').wait()
         self.visit("queues")
         for shown in [8, 50]:
             self.sees(f"{shown} of 70")
