@@ -82,8 +82,11 @@ def connect(
     return Connection(Link(command, environment))
 
 
-def _tags_of(tags: Iterable[str]) -> list[str]:
-    return [tags] if isinstance(tags, str) else list(tags)
+def _labels_of(
+    service: str, zone: str, version: str, tags: Iterable[str], metadata: Mapping[str, str] | None
+) -> Message:
+    labels = {"zone": zone, "version": version, "metadata": dict(metadata or {})}
+    return {"service": service, **labels, "tags": [tags] if isinstance(tags, str) else list(tags)}
 
 
 class Connection(Transactions):
@@ -203,16 +206,8 @@ class Connection(Transactions):
         transient: do not store the limit, so that the semaphore is gone when nobody uses it.
         id: names a run, the same on every attempt. It has a checkpoint, and one holder at a time.
         """
-        request = {
-            "op": "semaphore",
-            "name": name,
-            "limit": limit,
-            "weight": weight,
-            "label": label,
-            "initial_limit": initial_limit,
-            "transient": transient,
-            "run": id,
-        }
+        request = {"op": "semaphore", "name": name, "weight": weight, "label": label, "run": id}
+        request |= {"limit": limit, "initial_limit": initial_limit, "transient": transient}
         subject = f"a permit of {name}"
         return Semaphore(self._link, subject, request, timeout, heartbeat, stop, leave_running)
 
@@ -237,12 +232,8 @@ class Connection(Transactions):
         heartbeat: count as dead if the task's heartbeat() is not called for this long.
         leave_running: as for lock().
         """
-        options = {
-            "initial_limit": initial_limit,
-            "retries": retries,
-            "retry_pause_ms": milliseconds("retry_pause", retry_pause),
-            "label": label,
-        }
+        options = {"initial_limit": initial_limit, "retries": retries, "label": label}
+        options["retry_pause_ms"] = milliseconds("retry_pause", retry_pause)
         return TaskQueue(self._link, name, options, heartbeat, leave_running)
 
     def shards(
@@ -292,18 +283,8 @@ class Connection(Transactions):
         The instance is announced again after an outage. At the end it gets no new requests for
         `drain` seconds, and is then removed. `id` is the address unless you give one.
         """
-        request = {
-            "op": "register",
-            "service": service,
-            "address": address,
-            "instance": id,
-            "status": status,
-            "weight": weight,
-            "zone": zone,
-            "version": version,
-            "tags": _tags_of(tags),
-            "metadata": dict(metadata or {}),
-        }
+        request: Message = {"op": "register", "address": address, "instance": id, "status": status}
+        request |= {"weight": weight, **_labels_of(service, zone, version, tags, metadata)}
         return Registration(self._link, request, drain)
 
     def service(
@@ -324,13 +305,7 @@ class Connection(Transactions):
         in_background: start reading now, and keep trying through an outage. Until that succeeds,
             reads raise Unavailable, and wait only during the first 1.5 s.
         """
-        selector: Message = {
-            "service": name,
-            "zone": zone,
-            "version": version,
-            "tags": _tags_of(tags),
-            "metadata": dict(metadata or {}),
-        }
+        selector = _labels_of(name, zone, version, tags, metadata)
         if keep_missing is not None:
             # min() turns math.inf into a number. Without a number, the default would apply.
             selector["keep_missing_ms"] = milliseconds("keep_missing", min(keep_missing, 2**62))

@@ -11,6 +11,7 @@ from typing import Protocol, cast
 
 # Importing asyncio takes longer than getting a lock, so blocking programs do without it.
 lazy import asyncio
+lazy import inspect
 
 from ._errors import InvalidArgument, Stopped
 
@@ -39,6 +40,15 @@ def run_blocking[R](steps: Awaitable[R]) -> R:
     raise AssertionError(f"{steps!r} has awaited something that needs an event loop")
 
 
+class _SignatureOf:
+    """Lets help() see the twin's arguments. A mock that saw the twin would return coroutines."""
+
+    def __init__(self, twin: object) -> None:
+        self.twin = twin
+
+    __signature__ = property(lambda self: inspect.signature(self.twin))
+
+
 def blocking[**P, R](twin: Callable[P, Awaitable[R]]) -> Callable[P, R]:
     """Makes the blocking form of an `_async` method."""
 
@@ -47,6 +57,7 @@ def blocking[**P, R](twin: Callable[P, Awaitable[R]]) -> Callable[P, R]:
         return run_blocking(twin(*args, **kwargs))
 
     call.__name__ = twin.__name__.removesuffix("_async")
+    call.__wrapped__ = _SignatureOf(twin)  # type: ignore[assignment]
     return call
 
 

@@ -14,7 +14,7 @@ lazy import asyncio
 lazy import inspect
 
 from ._child import Message, Ticket, may_wait
-from ._errors import InvalidArgument, Lost, Timeout, Unavailable, is_stop
+from ._errors import InvalidArgument, Lost, NotDue, Timeout, Unavailable, is_stop
 from ._flag import Flag, Stop, blocking, is_blocking, run_blocking
 from ._keys import Transactions, encoded, value_of
 from ._link import Link, answer_of, milliseconds
@@ -373,7 +373,7 @@ class Contender[H: Hold]:
         self._link = link
         self._stop = stop
         self._subject = subject
-        self._queues = frozenset([subject] if request["op"] in ("semaphore", "campaign") else [])
+        self._queues = frozenset([subject] if request["op"] != "take" else [])
         self._request = {
             **request,
             "timeout_ms": milliseconds("timeout", timeout),
@@ -398,8 +398,8 @@ class Contender[H: Hold]:
         label = f"{program}, pid {os.getpid()}".encode(errors="replace").decode()
         return {**self._request, "label": label}
 
-    def _get(self, stop: Stop | None = None, changes: Message | None = None) -> H:
-        return run_blocking(self._get_async(self._owner(), stop, changes))
+    def _get(self) -> H:
+        return run_blocking(self._get_async(self._owner()))
 
     async def _get_async(
         self, owner: object, stop: Stop | None = None, changes: Message | None = None
@@ -437,7 +437,7 @@ class Contender[H: Hold]:
         problem = f"cannot get {self._subject}: the caller holds it in an outer `with`"
         if blocked:
             problem = f"cannot get {self._subject}: use `async with`, since another task is ahead"
-        if may_hang := bool(own) and request["timeout_ms"] is None:
+        if may_hang := bool(own and (request["timeout_ms"] is None or request.get("standby"))):
             if is_excluded:
                 raise InvalidArgument(problem)
             if "weight" in request:  # The child reads the stored limit.
@@ -471,9 +471,7 @@ class Contender[H: Hold]:
             them, the timeout that this object was made with applies, and raises Timeout.
         stop: for this call, it takes the place of the one that this object was made with.
         """
-        with self._acquiring(blocking, timeout, _caller()) as changes:
-            return self._remember(self._get(stop, changes), _caller())
-        return False
+        return run_blocking(self.acquire_async(blocking, timeout, stop=stop))
 
     @overload
     def acquire_async(
@@ -510,7 +508,7 @@ class Contender[H: Hold]:
         except BaseException as error:
             self._has_failed = True
             self._refused.add(owner)
-            if not (changes and isinstance(error, Timeout)):
+            if not (changes and isinstance(error, (Timeout, NotDue))):
                 raise
 
     def release(self) -> None:

@@ -125,7 +125,7 @@ class Transactions:
         return value_of(await self._ask_async({"op": "get", "key": key}))
 
     async def put_async(self, key: str, value: str | bytes, *, ttl: float | None = None) -> None:
-        """Writes the key. With `ttl`, it expires after so many seconds, unless written again."""
+        """Writes the key. With `ttl`, it expires after so many seconds, or up to 1% later."""
         expiry = {} if ttl is None else {"ttl_ms": milliseconds("ttl", ttl)}
         await self._ask_async({"op": "put", "key": key, "value": encoded(value), **expiry})
 

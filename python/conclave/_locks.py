@@ -97,10 +97,10 @@ class ReentrantLock(Lock):
             # It counts itself first, because another thread may be releasing the last level.
             level = _Level(ticket, self._subject)
             level._request, level._queues = self._request, self._queues
-            if len(ticket.levels) > 1 and not ticket.is_released:
-                level.check()
+            if len(ticket.levels) > 1 and level.held:
                 return level
-            del level
+            if level._end_level() and not ticket.is_released:
+                level.check()  # Its traceback may live on, so the level had to end first.
         hold = await super()._get_async(owner, stop, changes)
         tickets[self._link, self._subject] = hold._ticket
         return hold

@@ -28,6 +28,9 @@ class Run(Fenced):
         """When the period began, as by time.time(). All of its attempts have the same."""
         return float(self._ticket.answer["tick_ms"] / 1000)
 
+    def _excludes(self, request: object) -> bool:
+        return bool(self._ticket.answer)  # A loop that waits for its time is in no queue.
+
     @contextmanager
     def _logging_failure(self) -> Iterator[None]:
         try:

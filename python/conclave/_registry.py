@@ -59,9 +59,8 @@ def _guard_of(fields: Message) -> Guard:
 
 def _instance_of(fields: Message) -> Instance:
     kind = MissingInstance if fields.get("missing") else Instance
-    instance = kind(*(fields[name] for name in Instance._fields))._replace(
-        tags=tuple(fields["tags"])
-    )
+    fields = {**fields, "tags": tuple(fields["tags"])}
+    instance = kind(*(fields[name] for name in Instance._fields))
     instance.guard = _guard_of(fields)
     return instance
 

@@ -1,7 +1,9 @@
 """Keys that expire, caches that catch up, and writes for instances that are still registered."""
 import asyncio
+import inspect
 import json
 import pickle
+import unittest.mock
 
 from python_rig import PythonRig, conclave
 from rig import PEERS
@@ -23,6 +25,24 @@ class Conditions(PythonRig):
         self.until("the expiry", lambda: self.c.get("short") is None)
         self.assertEqual((self.c.get("kept"), self.c.get("long")), (b"2", b"3"))
         self.c.delete("long")
+
+    def test_keys_that_are_written_again_leave_few_leases(self) -> None:
+        def leases() -> list[str]:
+            return self.output("lease", "list").splitlines()[1:]
+
+        for _ in range(20):
+            self.c.put("cart", "1", ttl=86400)
+        [lease] = leases()
+        self.do("lease", "revoke", lease)
+        self.assertRaises(conclave.Unavailable, self.c.put, "cart", "2", ttl=86400)
+        self.c.put("cart", "2", ttl=86400)
+        self.assertTrue(self.c.delete("cart"))
+
+    def test_mocks_and_help_see_blocking_calls(self) -> None:
+        self.assertIn("ttl", inspect.signature(self.c.put).parameters)
+        for mock in unittest.mock.Mock(spec=conclave.Connection), unittest.mock.create_autospec(conclave.Connection, instance=True):
+            mock.get.return_value = b"1"
+            self.assertEqual(mock.get("a"), b"1")
 
     def test_a_cache_has_the_writes_of_others_after_sync(self) -> None:
         writer = self.connect(endpoints=self.endpoints.replace("127.0.0.1", "localhost"))  # The cache knows nothing of its writes.

@@ -82,10 +82,13 @@ class Locks(PythonRig):
                 self.other.break_lock("a", outer.fence, force=True)
                 self.assertTrue(inner.lost.wait(60))
             self.assertFalse(outer.held)
-            self.assertRaises(conclave.Lost, self.lock().acquire)
+            try:
+                self.lock().acquire()
+            except conclave.Lost as error:
+                kept = error  # Its traceback must not count as a level.
             self.assertLess(sleeper.wait(60), 0)
         with self.lock() as again:
-            self.assertTrue(again.held)
+            self.assertTrue(again.held, kept)
 
     def test_a_loss_cancels_every_level_of_a_task(self) -> None:
         async def work() -> None:

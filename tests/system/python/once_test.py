@@ -37,6 +37,19 @@ class Jobs(PythonRig):
             self.assertRaisesRegex(conclave.Refused, "has failed", self.c.once("a", every=DAY, attempts=attempts).acquire)
         self.assertEqual(self.states("a"), ["failed"] * 3)
 
+    def test_a_standby_does_not_wait_for_a_run_that_it_blocks(self) -> None:
+        async def stand_by() -> None:
+            job.acquire()
+
+        async def main() -> None:
+            async with job:
+                with self.assertRaisesRegex(conclave.InvalidArgument, "async with"):
+                    await asyncio.create_task(stand_by())
+
+        job = self.c.once("a", every=DAY, standby=True)
+        asyncio.run(main())
+        self.assertIs(job.acquire(blocking=False), False)
+
     def test_wrong_arguments_are_refused_also_by_the_loop(self) -> None:
         for name, options in ("", {"every": 1}), ("a", {"every": 0.5}), ("a", {"every": float("inf")}), ("a", {"every": 1, "attempts": 0}):
             self.assertRaises(conclave.InvalidArgument, self.c.once(name, **options).acquire)

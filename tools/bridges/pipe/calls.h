@@ -56,6 +56,9 @@ class Calls {
   Output& output() const { return output_; }
   Instant request_deadline() const { return executor().now() + options_.client.request_timeout; }
 
+  // The latest lease for keys that expire, by their TTL.
+  std::map<Duration, Grant> expiries;
+
   Call begin(RequestId id, std::string op);
   // Sends the reply. Call this exactly once for each call.
   void answer(const Call& call, Result<Json> result);

@@ -1,6 +1,7 @@
 #include "conclave/pipe/keys.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <limits>
@@ -123,16 +124,30 @@ Result<void> access_key(Calls& calls, Holds& holds, const While& hold, const Cal
   }
   if (*ttl == Duration(0)) return Error{Errc::invalid_argument, "ttl must be above 0"};
   if (Result<void> good = holds.check_attachment(key); !good) return good;
-  const auto send = [&calls, hold, done, put = std::get<Put>(std::move(operation))](
-                        const Result<Grant>& grant) mutable {
+  // Leases outlast keys that are written again, so puts of about the same time share one.
+  const Duration slack = std::chrono::floor<std::chrono::seconds>(*ttl / 100);
+  auto send = [&calls, hold, done, ttl = *ttl,
+               put = std::get<Put>(operation)](const Result<Grant>& grant) mutable {
     // Even if the fate of the lease is unknown, the caller has written nothing.
     if (!grant && machine::is_transient(grant.error().code))
       return done(Error{Errc::unavailable, grant.error().message});
     if (!grant) return done(grant.error());
-    put.lease = grant->id;
-    send_txn(calls, hold, {.success = {std::move(put)}}, done);
+    if (calls.expiries.size() > 1000) calls.expiries.clear();
+    put.lease = (calls.expiries[ttl] = *grant).id;
+    send_txn(
+        calls, hold, {.success = {std::move(put)}},
+        [&calls, done](const Result<TxnResult>& result) {
+          if (result || result.error().code != Errc::not_found) return done(result);
+          calls.expiries.clear();
+          done(Error{Errc::unavailable, "the key's lease has been revoked; nothing was written"});
+        });
   };
-  calls.client().store().grant(*ttl, 0, calls.request_deadline(), send);
+  const auto last = calls.expiries.find(*ttl);
+  if (last != calls.expiries.end() && calls.executor().now() < last->second.sent_at + slack) {
+    send(last->second);
+  } else {
+    calls.client().store().grant(*ttl + slack, 0, calls.request_deadline(), send);
+  }
   return {};
 }
 
