@@ -75,7 +75,8 @@ Fields location_fields(const Instance& instance, const Origin& origin) {
   fields.set("address", instance.address);
   if (!instance.version.empty()) fields.set("version", instance.version);
   if (!origin.fingerprint.empty()) fields.set("fingerprint", origin.fingerprint);
-  if (!origin.host.empty()) fields.set("host", origin.host);
+  // Not "host": in any key of a service, release 0.11 takes that for the mark of a drain.
+  if (!origin.host.empty()) fields.set("host_name", origin.host);
   if (instance.runs_at_announcer) fields.set("runs_here", "1");
   if (origin.has_address) fields.set("own_address", "1");
   return fields;
@@ -269,7 +270,7 @@ Announcer announcer_of(const KeyValue& kv) {
 
 Origin origin_of(const KeyValue& kv) {
   const Fields fields = fields_of(kv.value).value_or(Fields());
-  return {fields.text("fingerprint"), fields.has("own_address"), fields.text("host")};
+  return {fields.text("fingerprint"), fields.has("own_address"), fields.text("host_name")};
 }
 
 }  // namespace conclave::registry

@@ -45,6 +45,12 @@ TEST_F(CensusOfKeys, NamesTheHostOnlyIfTheInstanceRanThere) {
   EXPECT_EQ(lost(), "here@web-3 there@10.0.0.7 ");
 }
 
+TEST(AnInstancesHost, IsNoMarkOfADrain) {
+  const KeyValue kv{.value = encode({.address = "h:80"}, {}, {.host = "web-3"})};
+  EXPECT_EQ(origin_of(kv).host, "web-3");
+  EXPECT_EQ(host_mark_of(kv).host, "");
+}
+
 TEST_F(CensusOfKeys, ADrainingInstanceReplacesNobody) {
   add_record("a", 1);
   add_instance("b", InstanceStatus::draining);
