@@ -59,7 +59,8 @@ Census::Census(std::span<const KeyValue* const> keys, std::uint64_t cluster_id) 
     if (home == home_text(cluster_id, kv->lease) && instance_in(*kv)) vanished.push_back(kv);
   }
   if (vanished.empty()) return;
-  former_size = Presence::of(*std::ranges::min(vanished, {}, &KeyValue::mod_revision)).size;
+  oldest = std::ranges::min(vanished, {}, &KeyValue::mod_revision);
+  former_size = Presence::of(*oldest).size;
   if (former_size == 0) former_size = size + std::ssize(vanished);
   is_agreed = std::ranges::all_of(present, [this](const KeyValue* record) {
     const Presence counted = Presence::of(*record);

@@ -37,14 +37,17 @@ struct Census {
   // A vanished instance is lost until the service has the size in its record, or `former_size`.
   bool is_lost(const KeyValue& record) const;
   std::vector<LostInstance> lost() const;
-  // Whether the record of a vanished instance is of no more use.
-  bool is_obsolete(const KeyValue& record) const { return is_agreed && !is_lost(record); }
+  // Whether the record of a vanished instance is of no more use. The others need the oldest.
+  bool is_obsolete(const KeyValue& record) const {
+    return is_agreed && !is_lost(record) && (&record != oldest || vanished.size() == 1);
+  }
 
   std::int64_t size = 0;    // the instances that are registered, and not draining
   std::int64_t newest = 0;  // as in Presence
   // The records of instances that are not registered, and that no override has taken out.
   std::vector<const KeyValue*> vanished{};
-  std::int64_t former_size = 0;  // before the first of them vanished
+  const KeyValue* oldest = nullptr;  // of those
+  std::int64_t former_size = 0;      // before its instance vanished
   // False if a registered instance has not counted the present ones. It may be dead already, and
   // may have counted both a vanished instance and its replacement.
   bool is_agreed = true;

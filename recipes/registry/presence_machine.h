@@ -55,7 +55,8 @@ class PresenceMachine {
     next_at_ = Instant::max();
     if (!has_lease_) return actions_.push_back(machine::SendGrant{lease_, kTtl, deadline});
     // Without a limit, thousands of instances that start together would each read all the others.
-    send(now, {.success = {Get{key_}, Get{prefix_, prefix_end(prefix_), /*limit=*/keys_ + 128}}});
+    send(now,
+         {.success = {Get{key_}, Get{prefix_, prefix_end(prefix_), /*limit=*/keys_ * 9 / 8 + 24}}});
   }
   void on_grant(Instant now, const Result<Grant>& answer) {
     if (incarnation_ == Incarnation()) return;
@@ -93,7 +94,9 @@ class PresenceMachine {
     ++request_;
     incarnation_ = incarnation;
     has_lease_ = false;
-    next_at_ = incarnation == Incarnation() ? Instant::max() : now;
+    // After an outage, the registrations of a large service go first.
+    const std::chrono::milliseconds pause(random_.below(2 * static_cast<std::uint64_t>(keys_) + 1));
+    next_at_ = incarnation == Incarnation() ? Instant::max() : now + pause;
     renew_at_ = Instant::max();
     actions_.emplace_back(machine::StopWatch{});
   }
@@ -165,7 +168,7 @@ class PresenceMachine {
   std::int64_t keys_ = 0;  // how many the service had at the last read
   Instant next_at_ = Instant::max();
   Instant renew_at_ = Instant::max();
-  Backoff backoff_{std::chrono::milliseconds(100), std::chrono::seconds(5)};
+  Backoff backoff_{std::chrono::milliseconds(100), std::chrono::seconds(30)};
   std::vector<std::variant<machine::SendTxn, machine::SendGrant, machine::SendRenew,
                            machine::SendRevoke, machine::StartWatch, machine::StopWatch>>
       actions_;
