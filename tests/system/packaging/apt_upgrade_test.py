@@ -164,6 +164,13 @@ class AptUpgrade(Rig):
             self.succeed(UPGRADE, *words)
             self.assertEqual(self.installed(), [f"app {version}"])
 
+    def test_a_choice_of_sources_leaves_the_lists_of_the_others(self) -> None:
+        self.publish("extra", 1)
+        self.succeed(UPGRADE)
+        (self.folder / "security.list").touch()
+        self.succeed(UPGRADE, "-o", f"Dir::Etc::SourceList={self.folder}/security.list")
+        self.succeed("apt-get", "-y", "install", "extra")
+
     def test_it_removes_a_package_only_if_that_is_allowed(self) -> None:
         self.publish("library", 1)
         self.succeed(UPGRADE, "library")
