@@ -327,6 +327,10 @@ class Output(Fleet):
         done = self.run_with("echo out; echo error >&2; false", subprocess.PIPE, subprocess.PIPE)
         self.assertEqual((done.stdout, done.stderr.count(b"error\n"), self.outputs()), (b"out\n", 1, {"a": "error\n"}))
 
+    def test_any_user_that_the_script_becomes_may_open_its_standard_error(self) -> None:
+        self.ends(self.host("a", "stat -L -c %A /dev/stderr > ran"))
+        self.assertEqual(self.lines(), ["prw--w--w-"])
+
     def test_a_script_keeps_its_terminal(self) -> None:
         ends = pty.openpty()
         for end in ends:

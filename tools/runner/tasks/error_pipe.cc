@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "conclave/base/os/stop.h"
@@ -19,6 +20,7 @@ namespace conclave::runner {
 Result<ErrorPipe> ErrorPipe::open() {
   int ends[2];
   if (::pipe2(ends, O_CLOEXEC) != 0) return errno_error("cannot make a pipe", errno);
+  ::fchmod(ends[1], 0622);  // A command that has changed its user may open /dev/stderr.
   return ErrorPipe{UniqueFd(ends[0]), UniqueFd(ends[1])};
 }
 
