@@ -95,6 +95,22 @@ TEST(RolloutRun, AFailureWithoutARebootCountsAndALaterBootDoesNotUndoIt) {
   EXPECT_TRUE(bad.needs_reboot);
 }
 
+TEST(RolloutRun, WithoutADeadlineTheWaitForABootEndsAfterADay) {
+  constexpr std::int64_t kDayMs = 86'400'000;
+  for (const std::int64_t deadline_ms : {0, 1}) {
+    RolloutRun run = run_after(host_exit(0), true);
+    run.permit =
+        rollout::SavedPermit{{.id = "a", .token = "t", .round = 1, .deadline_ms = deadline_ms},
+                             {.round = 1}}
+            .permit(false)
+            .saved;
+    run.resume({"first", kDayMs}, false);
+    EXPECT_EQ(run.phase, HostPhase::rebooting);
+    run.resume({"first", kDayMs + 1000}, false);
+    EXPECT_EQ(run.result.kind, deadline_ms == 0 ? HostResult::broken : HostResult::success);
+  }
+}
+
 TEST(RolloutRun, ACheckpointServesOnlyAnotherTryOfItsVersion) {
   RolloutRun run = run_after(host_exit(1), false);
   EXPECT_TRUE(run.leaves_checkpoint_for("v1"));

@@ -37,6 +37,11 @@ void RolloutRun::resume(const Boot& now, bool has_checkpoint) {
   } else if (phase == Phase::rebooting && result.kind == RunKind::broken &&
              !expects_shutdown(now)) {
     phase = Phase::ending;
+  } else if (phase == Phase::rebooting && !reboots_if_needed &&
+             std::chrono::milliseconds(now.uptime_ms - boot.uptime_ms) >= std::chrono::days(1) &&
+             RolloutPermit::restore(permit).value().deadline_ms == 0) {
+    // The command may have scheduled its reboot for the night, so this wait is long.
+    break_off("its boot id has not changed for a day; in a container, give --boot-id-file");
   }
 }
 
@@ -78,7 +83,8 @@ void RolloutRun::end_check(Settled settled) {
   phase = Phase::ending;
   result = {};
   if (settled == Settled::check_cannot_run) break_off("its check cannot be run");
-  if (settled == Settled::timed_out) break_off("--until has not succeeded in ten minutes");
+  if (settled == Settled::timed_out)
+    break_off("--until has not succeeded in ten minutes; a --deadline allows longer");
 }
 
 void RolloutRun::postpone(std::string why) {
