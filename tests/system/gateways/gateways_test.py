@@ -123,18 +123,19 @@ class Debian(Gateways):
             self.assertEqual(self.conclave(*words).wait(), 0, self.recent())
 
     def test_each_built_in_template_has_ready_settings(self) -> None:
-        checks = dict(re.findall(r"^  ([a-z-]+) +(--check.*')$", self.output("render", "--help"), re.M))
-        self.assertEqual(sorted(checks), sorted(path.name.removeprefix("render-") for path in EXAMPLES.glob("render-*")))
-        for template in checks:
+        templates = re.findall(r"^  ([a-z][a-z-]+) +--check", self.output("render", "--help"), re.M)
+        self.assertEqual(sorted(templates), sorted(path.name.removeprefix("render-") for path in EXAMPLES.glob("render-*")))
+        for template in templates:
             # The reload of a whole configuration is that of its part, which the other tests run.
-            [part] = [name for name in checks if name.startswith(template.split("-")[0] + "-")]
+            [part] = [name for name in templates if name.startswith(template.split("-")[0] + "-")]
             self.assertEqual(self.ready_settings(template)[-2:], self.ready_settings(part)[-2:])
 
     def test_the_ready_settings_of_a_whole_configuration_check_it(self) -> None:
         self.start_store(BIN / "conclaved")
         self.do("put", "+svc/web/a/instance", f"address=127.0.0.1:{self.port()}")
         words = self.ready_settings("haproxy")[:-2]
-        self.assertEqual(self.conclave(*words, "--once", "--set", "port=wrong").wait(), 1, self.recent())
+        wrong = [word.replace("port=8080", "port=wrong") for word in words]
+        self.assertEqual(self.conclave(*wrong, "--once").wait(), 1, self.recent())
         self.assertEqual(self.conclave(*words, "--once").wait(), 0, self.recent())
 
     def test_no_frontend_of_the_manual_is_named_like_a_backend(self) -> None:
