@@ -407,6 +407,18 @@ TEST_F(DnsZoneTest, ANameStaysWithItsService) {
   EXPECT_EQ(answer_with({1}), "A 10.0.0.1");
 }
 
+TEST_F(DnsZoneTest, ANewAdapterGivesANameToTheOlderService) {
+  DirectoryView::Services services;
+  for (const auto& [name, number] : {std::pair("x.y", 2), {"x_y", 1}}) {
+    KnownInstance known = *web_instance(number);
+    known.incarnation.create_revision = number;
+    services[name] = std::make_shared<const ServiceView>(
+        std::vector{std::make_shared<const KnownInstance>(std::move(known))});
+  }
+  zone_.show(std::make_shared<const DirectoryView>(9, services, std::vector<std::string>()));
+  EXPECT_THAT(ask("x-y.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.1"));
+}
+
 TEST_F(DnsZoneTest, ATargetOutlastsItsSrvRecord) {
   using enum InstanceStatus;
   const auto no_name = ElementsAre("no such name");

@@ -34,7 +34,6 @@ Result<std::vector<std::string>> ips_of(const HostLookups::Answer& answer) {
 void look_up_hosts(const Directory& directory, DnsZone& zone, std::mutex& mutex,
                    const http::OperatorLog& log, std::stop_source& starting,
                    const std::stop_token& stop) {
-  HostAddresses& hosts = zone.hosts();
   HostLookups lookups;
   auto seen = std::make_shared<const DirectoryView>(0, DirectoryView::Services(),
                                                     std::vector<std::string>());
@@ -45,11 +44,11 @@ void look_up_hosts(const Directory& directory, DnsZone& zone, std::mutex& mutex,
     std::unique_lock lock(mutex);
     // The zone must learn which service has come first, even if nobody asks.
     zone.show(directory.view(), BootClock::now());
-    hosts.apply(news);
-    for (const HostLookups::Answer& answer : lookups.take_answers()) {
-      if (hosts.on_lookup(answer.at, answer.host, ips_of(answer))) lost.push_back(answer.host);
+    zone.hosts().apply(news);
+    for (const HostLookups::Answer& one : lookups.take_answers()) {
+      if (zone.hosts().on_lookup(one.at, one.host, ips_of(one))) lost.push_back(one.host);
     }
-    const std::vector<std::string> due = hosts.take_lookups(BootClock::now());
+    const std::vector<std::string> due = zone.hosts().take_lookups(BootClock::now());
     lock.unlock();
     for (const std::string& host : due) lookups.ask(host);
     if (!lookups.is_busy()) starting.request_stop();

@@ -353,7 +353,15 @@ void DnsZone::show(const std::shared_ptr<const DirectoryView>& view, Instant now
     return one.second.names.empty() && now - one.second.changed_at > kLabelReservation;
   });
   const DirectoryView none(0, {}, {});
+  // An adapter that starts late must agree with the others on which service has come first.
+  std::multimap<std::int64_t, std::string> by_age;
   for (const std::string& name : changed_services(view_ ? *view_ : none, *view)) {
+    std::int64_t first = INT64_MAX;
+    for (const InstancePointer& known : view->service(name)->instances())
+      first = std::min(first, known->incarnation.create_revision);
+    by_age.emplace(first, name);
+  }
+  for (const auto& [revision, name] : by_age) {
     const bool exists = !view->service(name)->instances().empty();
     for (const std::string& label : labels_of_service(name)) update_label(label, name, exists);
   }
@@ -373,9 +381,10 @@ void DnsZone::update_label(const std::string& label, const std::string& name, bo
     const std::string first = owner;
     if (name == label) std::tie(owner, records) = std::tie(name, empty);
     if (!options_.on_clash || (name == label && !names.contains(first))) return;
-    options_.on_clash(printable(formatted(
-        "the services {} and {} have the same DNS name, {}, which leads only to {}; rename one",
-        first, name, label, owner)));
+    options_.on_clash(printable(
+        formatted("the services {} and {} have the same DNS name, {}, which leads only to {}; "
+                  "rename one, or restart this adapter if that service is gone for good",
+                  first, name, label, owner)));
   }
 }
 
