@@ -18,37 +18,12 @@ namespace {
 
 constexpr int kTimeoutsUntilUnchecked = 3;
 
-// Returns the addresses at which servers have bound `port`. The `protocol` is "tcp" or "udp".
-std::vector<std::string> bound_addresses(const std::string& protocol, std::uint16_t port,
-                                         std::vector<std::string>* inodes = nullptr) {
-  std::vector<std::string> found;
-  for (const int family : {AF_INET, AF_INET6}) {
-    std::ifstream file("/proc/self/net/" + protocol + (family == AF_INET6 ? "6" : ""));
-    std::string slot, local, remote, state, rest;
-    for (std::getline(file, rest); std::getline(file >> slot >> local >> remote >> state, rest);) {
-      // Listeners come first, and a busy machine has very many connections.
-      if (protocol == "tcp" && state != "0A") break;
-      const std::size_t colon = local.find(':');
-      if (!remote.ends_with(":0000") || std::stoul(local.substr(colon + 1), {}, 16) != port)
-        continue;
-      // The file has each four bytes of an address as a number in this machine's byte order.
-      std::uint32_t words[4] = {};
-      for (std::size_t i = 0; i < colon / 8; ++i)
-        words[i] = static_cast<std::uint32_t>(std::stoul(local.substr(i * 8, 8), {}, 16));
-      char text[INET6_ADDRSTRLEN];
-      const std::string ip = ::inet_ntop(family, words, text, sizeof(text));
-      found.push_back(ip.contains('.') ? ip.substr(ip.rfind(':') + 1) : ip);  // ::ffff:10.0.0.7
-      if (std::string skipped; inodes != nullptr) {
-        std::istringstream(rest) >> skipped >> skipped >> skipped >> skipped >> skipped >>
-            inodes->emplace_back();
-      }
-    }
-  }
-  return found;
-}
-
 PortFacts facts_of_port(const HostPort& at, const std::vector<SocketAddress>& addresses) {
-  PortFacts port{.tcp = bound_addresses("tcp", at.port), .udp = bound_addresses("udp", at.port)};
+  PortFacts port;
+  for (const auto& [protocol, ips] : {std::pair("tcp", &port.tcp), {"udp", &port.udp}}) {
+    for (const BoundSocket& socket : bound_sockets(protocol))
+      if (socket.port == at.port) ips->push_back(socket.ip);
+  }
   for (const SocketAddress& address : addresses) {
     const std::string ip = address.ip();
     port.ips.push_back(ip.substr(0, ip.find('%')));
@@ -80,16 +55,39 @@ UnreachedPort::Verdict UnreachedPort::judge(int error, const PortFacts& port) {
   return is_served && is_silent ? Verdict::presumed_up : Verdict::down;
 }
 
+std::vector<BoundSocket> bound_sockets(const std::string& protocol) {
+  std::vector<BoundSocket> found;
+  for (const int family : {AF_INET, AF_INET6}) {
+    std::ifstream file("/proc/self/net/" + protocol + (family == AF_INET6 ? "6" : ""));
+    std::string line, local, remote, state, inode, x;
+    for (std::getline(file, line); std::getline(file, line);) {
+      std::istringstream(line) >> x >> local >> remote >> state >> x >> x >> x >> x >> x >> inode;
+      // Listeners come first, and a busy machine has very many connections.
+      if (protocol == "tcp" && state != "0A") break;
+      if (!remote.ends_with(":0000")) continue;
+      // The file has each four bytes of an address as a number in this machine's byte order.
+      const std::size_t colon = local.find(':');
+      std::uint32_t words[4] = {};
+      for (std::size_t i = 0; i < colon / 8; ++i)
+        words[i] = static_cast<std::uint32_t>(std::stoul(local.substr(i * 8, 8), {}, 16));
+      char text[INET6_ADDRSTRLEN];
+      std::string ip = ::inet_ntop(family, words, text, sizeof(text));
+      if (ip.contains('.')) ip.erase(0, ip.rfind(':') + 1);  // ::ffff:10.0.0.7
+      const auto port = static_cast<std::uint16_t>(std::stoul(local.substr(colon + 1), {}, 16));
+      found.push_back({ip, port, inode});
+    }
+  }
+  return found;
+}
+
 std::set<std::string> listeners_at(const std::string& address) {
   const HostPort at = parse_host_port(address).value_or(HostPort{});
   const bool is_name =
       !at.host.contains(':') && at.host.find_first_not_of("0123456789.") != at.host.npos;
-  std::vector<std::string> inodes;
-  const std::vector<std::string> ips = bound_addresses("tcp", at.port, &inodes);
   std::set<std::string> found;
-  for (std::size_t i = 0; i < ips.size(); ++i) {
-    if (is_name || ips[i] == at.host || ips[i] == "0.0.0.0" || ips[i] == "::")
-      found.insert(inodes[i]);
+  for (const auto& [ip, port, inode] : bound_sockets("tcp")) {
+    if (port == at.port && (is_name || ip == at.host || ip == "0.0.0.0" || ip == "::"))
+      found.insert(inode);
   }
   return found;
 }

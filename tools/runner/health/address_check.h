@@ -30,6 +30,13 @@ class UnreachedPort {
   bool has_refused_ = false;
 };
 
+struct BoundSocket {
+  std::string ip{};
+  std::uint16_t port = 0;
+  std::string inode{};
+};
+// Returns the sockets of this machine's servers. The `protocol` is "tcp" or "udp".
+std::vector<BoundSocket> bound_sockets(const std::string& protocol);
 // Identifies the TCP sockets of this machine that listen for `address`. A restart replaces them.
 std::set<std::string> listeners_at(const std::string& address);
 
