@@ -123,7 +123,8 @@ class Debian(Gateways):
             self.assertEqual(self.conclave(*words).wait(), 0, self.recent())
 
     def test_each_built_in_template_has_ready_settings(self) -> None:
-        templates = re.findall(r"^  ([a-z][a-z-]+) +--check", self.output("render", "--help"), re.M)
+        self.assertEqual(self.conclave("render", "unknown", "--show").wait(), 123)
+        templates = re.split(", | and ", re.findall("come with it are ([a-z, -]+)", self.recent())[0])
         self.assertEqual(sorted(templates), sorted(path.name.removeprefix("render-") for path in EXAMPLES.glob("render-*")))
         for template in templates:
             # The reload of a whole configuration is that of its part, which the other tests run.

@@ -200,14 +200,12 @@ constexpr std::string_view kCaddyUpstreams =
 {{/services}}
 )";
 
-constexpr BuiltInTemplate kBuiltIn[] = {
-    {"nginx-upstreams", kNginxUpstreams, "--check-installed 'nginx -t'"},
-    {"haproxy-backends", kHaproxyBackends, "--check 'haproxy -c -f MAIN -f $CONCLAVE_FILE'"},
-    {"caddy-upstreams", kCaddyUpstreams, "--check-installed 'caddy validate --config MAIN'"},
-    {"nginx", kNginx, "--check 'nginx -t -c $CONCLAVE_FILE'"},
-    {"haproxy", kHaproxy, "--check 'haproxy -c -f $CONCLAVE_FILE'"},
-    {"caddy", kCaddy, "--check 'caddy validate --adapter caddyfile --config $CONCLAVE_FILE'"},
-};
+constexpr BuiltInTemplate kBuiltIn[] = {{"nginx-upstreams", kNginxUpstreams},
+                                        {"haproxy-backends", kHaproxyBackends},
+                                        {"caddy-upstreams", kCaddyUpstreams},
+                                        {"nginx", kNginx},
+                                        {"haproxy", kHaproxy},
+                                        {"caddy", kCaddy}};
 
 }  // namespace
 

@@ -11,7 +11,6 @@ namespace conclave::render {
 struct BuiltInTemplate {
   std::string_view name;
   std::string_view text;
-  std::string_view check;  // the flag that validates this gateway's file, as shown in --help
 };
 
 std::span<const BuiltInTemplate> built_in_templates();

@@ -10,7 +10,6 @@
 #include "conclave/cli/verbs/until_signal.h"
 #include "conclave/registry/summary.h"
 #include "conclave/render/driver/render_job.h"
-#include "conclave/render/gateway_templates.h"
 
 namespace conclave::cli {
 namespace {
@@ -175,32 +174,21 @@ constexpr std::string_view kRenderDetails =
     "  {{zone}}{{^zone}}anywhere{{/zone}}\n"
     "  {{#value.n}}{{value.n}}{{/value.n}}{{^value.n}}80{{/value.n}}\n"
     "\n"
-    "Built-in templates with their checks, where MAIN is your own configuration:\n";
-
-std::string render_details() {
-  constexpr std::size_t kColumn = 19;
-  std::string text(kRenderDetails);
-  for (const render::BuiltInTemplate& each : render::built_in_templates()) {
-    text.append("  ").append(each.name).append(kColumn - each.name.size(), ' ');
-    text.append(each.check).append("\n");
-  }
-  return text +
-         "\n/usr/share/doc/conclave/examples/render-TEMPLATE has the whole line, with an\n"
-         "--exec that confirms the reload. If --exec exits with status 118, which says\n"
-         "that the gateway has refused the reload, render backs off for up to 5 minutes.";
-}
+    "The built-in templates are nginx, nginx-upstreams, haproxy, haproxy-backends, caddy and "
+    "caddy-upstreams. For each, /usr/share/doc/conclave/examples/render-TEMPLATE has the "
+    "arguments that check the file, reload the gateway and confirm that. If --exec exits with "
+    "status 118 for a refused reload, render backs off for up to 5 minutes.";
 
 }  // namespace
 
 std::span<const Verb> render_verbs() {
-  static const std::string details = render_details();
   static const Verb verbs[] = {
       {.name = "render",
        .operands = "TEMPLATE FILE",
        .checks_last_operand = true,
        .operand_kinds = {ValueKind::path, ValueKind::path},
        .summary = "keep a configuration file up to date with services or keys",
-       .details = details,
+       .details = kRenderDetails,
        .example = "  conclave render nginx-upstreams /etc/nginx/conf.d/upstreams.conf \\\n"
                   "    --service web --exec ./reload\n"
                   "  conclave render limits.tmpl /etc/app/limits --prefix config/app/ --min 1\n"
