@@ -4,8 +4,6 @@
 #include <map>
 #include <utility>
 
-#include <unistd.h>
-
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
 #include "conclave/base/text/display.h"
@@ -84,19 +82,18 @@ Result<void> settle_members(Issuer& issuer, const std::vector<Member>& named, bo
   if (named.empty() || named == issuer.site.members) return {};
   if (is_for_restore)
     return refusal("the cluster still answers; stop its members before you restore it elsewhere");
-  if (!client && !issuer.site.has_changed) {
-    return refusal(formatted(
-        "{0} has other members, whose cluster does not answer. If it has never run, as after a "
-        "typing mistake, delete {0}/cluster and repeat this command; then install the new bundles, "
-        "and restart any member that waits. Otherwise add --for-restore if that cluster is gone, "
-        "or name another --dir for a new one",
-        issuer.directory.string()));
-  }
+  const std::string first_cure =
+      client || issuer.site.has_changed
+          ? "Use conclave setup member or conclave setup remove to change them"
+          : formatted(
+                "It does not answer. If it has never run, as after a typing mistake, delete "
+                "{}/cluster and repeat this command; then install the new bundles, and "
+                "restart any member that waits",
+                issuer.directory.string());
   return refusal(
-      issuer.directory.string() +
-      " belongs to a cluster with other members. Use conclave setup member or conclave setup "
-      "remove to "
-      "change them, --for-restore if that cluster is gone, or another --dir for a new cluster");
+      formatted("{} belongs to a cluster with other members. {}. Add --for-restore if "
+                "that cluster is gone, or name another --dir for a new one",
+                issuer.directory.string(), first_cure));
 }
 
 // The members get ca.pem itself, so it must hold nothing but certificates. The user's own text may
@@ -182,8 +179,7 @@ std::map<std::pair<Bundle::Kind, std::string>, std::string> machine_certificates
 }
 
 bool is_revoked(const Issuer& issuer, const std::string& certificate) {
-  const std::optional<tls::CertificateFacts> facts = tls::facts_in(certificate);
-  return facts && !issuer.revocations.covering(*facts).empty();
+  return !issuer.revocations.covering(tls::facts_in(certificate).value_or({})).empty();
 }
 
 }  // namespace
@@ -309,10 +305,12 @@ Result<void> renew_certificates(IssuingOptions options) {
   Result<void> done = issuer->ensure_authority(/*is_new=*/false);
   if (done && has_site) done = settle_members(*issuer, {}, /*is_for_restore=*/false);
   if (done && has_site) done = issuer->write_site();
-  if (done && ::access((issuer->directory / "root.pem").c_str(), F_OK) == 0)
+  if (done && !text_of_file(issuer->directory / "root.pem").value_or("").empty())
     done = issuer->write_key_pair(kAdministratorName, kAdministratorName, {});
   const auto shared = tls::facts_in(text_of_file(issuer->directory / "member.pem").value_or(""));
   if (done && shared) done = issuer->write_key_pair("member", kMemberName, shared->hosts);
+  const std::time_t ca_start =
+      tls::validity_of_chain(signing_certificate(issuer->authority).value_or("")).not_before;
   for (const auto& [owner, text] : machine_certificates(*issuer)) {
     const auto& [kind, name] = owner;
     const Bundle former = issuer->read_bundle(kind, name).value_or(Bundle());
@@ -320,6 +318,10 @@ Result<void> renew_certificates(IssuingOptions options) {
     if (!has_site) issuer->site = former.site;
     // A new certificate would escape the revocation.
     if (!done || is_revoked(*issuer, text) || issuer->site.members.empty()) continue;
+    // If the bundle was deleted after its installation, a needless one would hide the real end.
+    const tls::Validity validity = tls::validity_of_chain(text);
+    const bool is_due = validity.expires_soon(std::time(nullptr)) || validity.not_before < ca_start;
+    if (former.name.empty() && !is_due) continue;
     done = issuer->write_bundle(kind, name, former.rights, /*needs_new_key=*/false,
                                 former.key_namespace);
   }

@@ -105,17 +105,15 @@ Result<void> check_unused(const std::string& id, std::time_t time, const Restore
 std::vector<std::string> risks_of(std::time_t time, const RestoreTarget& target,
                                   const RestoreFacts& facts) {
   std::vector<std::string> risks;
-  const std::string outsiders = joined(facts.running_outsiders, ", ");
   // The settings of a member learn of a change of the members only from a renewed bundle.
   const bool may_be_outdated = !target.has_bundle && !target.member.initial_cluster.empty();
-  if (!outsiders.empty() && may_be_outdated) {
-    risks.push_back(
-        "members that this machine's settings lack still run at " + outsiders +
-        ", so add this member's renewed bundle as a second argument. If they do not "
-        "belong to the cluster, stop them, or two clusters could give out the same locks");
-  } else if (!outsiders.empty()) {
-    risks.push_back("former members still run at " + outsiders +
-                    ", so two clusters could give out the same locks unless you stop them");
+  if (!facts.running_outsiders.empty()) {
+    risks.push_back("members that this restore leaves out still run at " +
+                    joined(facts.running_outsiders, ", ") +
+                    (may_be_outdated
+                         ? ", so add this member's renewed bundle as a second argument, or"
+                         : ", so") +
+                    " stop them; otherwise two clusters could give out the same locks");
   }
   const std::optional<bool>& has_authentication = facts.snapshot.has_authentication;
   if (!target.machine.server_setting("TRUSTED_CA_FILE").empty() && has_authentication != true) {

@@ -451,6 +451,7 @@ class ManyMachines(Workstation):
         self.assertEqual(self.renewed(90), [])
         self.assertEqual(self.states(1000)["a member"], "expired")
         (self.folder / "conclave-ca/app.bundle").unlink()
+        self.assertEqual(self.renewed(90), [])
         self.assertEqual(self.renewed(1000), ["a", "a.client", "app", "root", "soon"])
         self.assertEqual({state for name, state in self.states(1000).items() if name != "gone client"}, {"valid"})
 

@@ -68,10 +68,6 @@ Result<void> revoke_certificates(const setup::IssuingOptions& options, const Arg
   return setup::revoke_machine(options, arguments.operands.front(), arguments.get(kSetupForceFlag));
 }
 
-Result<void> issue_due(const setup::IssuingOptions& options, const Arguments& /*arguments*/) {
-  return setup::renew_certificates(options);
-}
-
 int run_certificate_list(const Arguments& arguments) {
   const auto listed = setup::list_certificates(arguments.get(kDirFlag));
   if (!listed) return fail(listed.error());
@@ -193,7 +189,7 @@ constexpr Verb kSetupVerbs[] = {
                 "that is shorter, and after you have replaced the CA. A revoked machine gets none.",
      .example = "  conclave setup renew",
      .flags = kIssuerFlags,
-     .run = run_setup<issue_due>},
+     .run = run_setup<[](auto& options, auto&) { return setup::renew_certificates(options); }>},
     {.name = "setup member",
      .operands = "NAME=ADDRESS",
      .operand_kinds = {ValueKind::word},
