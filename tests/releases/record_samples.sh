@@ -106,8 +106,8 @@ store_recipes_of_0_2() {
   "${run[@]}" --id rebooting --zone rack-1 --reboot -- true
   "${run[@]}" --id interrupted -- sh -c 'conclave checkpoint put half-way && touch rollout.ready && sleep 600' &
   await test -e rollout.ready
-  conclave rollout hold upgrades held --reason busy
-  conclave rollout skip upgrades skipped
+  conclave rollout hold upgrades held --reason busy --force
+  conclave rollout skip upgrades skipped --force
   conclave rollout start reboots --limit 1
   conclave rollout pause reboots --reason 'sales week'
 
@@ -430,7 +430,7 @@ store_recipes_of_0_11() {
   await shows 127.0.11.1:80 discover awaited -w addr
   conclave rollout start heir --version v1 --fleet 4 --limit 2 --ignore-groups
   conclave rollout start heir --version v2 --fleet 4
-  conclave rollout retire heir retired
+  conclave rollout retire heir retired --force
   "${on_machine[@]}" heir conclave rollout run heir --state-dir host/heir --boot-id-file boot-id --id rebooting --timeout 10 --reboot -- true
   grep -r ^awaited host/heir
 }

@@ -38,7 +38,7 @@ class Advice(Rig):
     def test_a_command_ends_its_line(self) -> None:
         self.said("rollout start up --version 1 --fleet 3 --failure-budget 3", 0)
         self.said("rollout run up --id a --state-dir a -- false", 1)
-        self.said("rollout hold up b", 0)
+        self.said("rollout hold up b --force", 0)
         failed = re.search(r"a has failed, \d[^;]*; after its repair, run conclave (.*)", self.said("status", 2))
         held = re.search("b is held; to end that, run conclave (.*)", self.said("rollout wait up --timeout 0", 120))
         assert failed and held, self.recent()

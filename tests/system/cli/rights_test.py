@@ -103,7 +103,7 @@ class OnConclaved(Rig):
 
     def test_a_host_reaches_nothing_else(self) -> None:
         host = self.user_for("elect db --register db", "rollout run upgrades", "lock deploy", "elect other --leader")
-        for line in ("rollout set upgrades --limit 9", "rollout start upgrades --version evil --fleet 1", "rollout hold upgrades x",
+        for line in ("rollout set upgrades --limit 9", "rollout start upgrades --version evil --fleet 1", "rollout hold upgrades x --force",
                      "del +rollout/upgrades/s/plan", "lock deploy2 -- true", "get --prefix +elect/other/", "get --prefix +elect/db2/",
                      "put +svc/web/x/instance x", "role add more"):
             self.log.truncate(0)
