@@ -88,14 +88,10 @@ std::vector<Watches::Update> Watches::set(const Keys& keys, const Snapshot& snap
       updates.emplace_back(machine::StopWatch{id});
       continue;
     }
-    const bool is_deletion_awaited = slot == kBlockerWatchSlot && key != keys.shared;
-    updates.emplace_back(
-        machine::StartWatch{id,
-                            {.key = key,
-                             .range_end = key.ends_with('/') ? prefix_end(key) : "",
-                             .start_revision = revision + 1,
-                             .no_put = is_deletion_awaited,
-                             .seen_revision = revision}});
+    Watch watch{.key = key, .start_revision = revision + 1, .seen_revision = revision};
+    if (key.ends_with('/')) watch.range_end = prefix_end(key);
+    watch.no_put = slot == kBlockerWatchSlot && key != keys.shared;  // It awaits a deletion.
+    updates.emplace_back(machine::StartWatch{id, std::move(watch)});
   }
   return updates;
 }

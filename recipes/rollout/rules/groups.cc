@@ -218,13 +218,11 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
   const auto with_way_on = [&](RolloutRefusal refusal, const std::string& group) {
     if (refusal.reason != RolloutReason::group_short) return refusal;
     if (short_group != nullptr) *short_group = group;
-    if (std::ranges::count(canaries_due(snapshot), snapshot.id) > 0) {
-      refusal.text += "; if the repair needs this version, run " +
-                      advised_command("rollout skip", {keys.name, snapshot.id});
-    } else {
-      refusal.text += "; to accept an outage instead, run " +
-                      advised_command("rollout set", {keys.name}, {{"--ignore-groups"}});
-    }
+    refusal.text += std::ranges::contains(canaries_due(snapshot), snapshot.id)
+                        ? "; if the repair needs this version, run " +
+                              advised_command("rollout skip", {keys.name, snapshot.id})
+                        : "; to accept an outage instead, run " +
+                              advised_command("rollout set", {keys.name}, {{"--ignore-groups"}});
     return refusal;
   };
   for (const Group& group : survey.groups) {
