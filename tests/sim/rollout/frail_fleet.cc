@@ -21,12 +21,12 @@ FrailFleet::FrailFleet(Simulation& simulation, RolloutChecker& checker,
       hosts_(std::move(hosts)),
       candidates_(hosts_.begin(), hosts_.begin() + 3),
       is_database_(simulation.world.chance(2, 3)),
-      leader_(simulation.any_of(candidates_)) {
+      leader_(simulation.any_of(candidates_)),
+      sound_host_(simulation.any_of(hosts_)) {
   World& world = simulation.world;
   if (world.chance(1, 2)) {
-    const std::string& healthy = simulation.any_of(hosts_);
     for (const std::string& id : hosts_) {
-      if (id != healthy && world.chance(7, 8)) failing_.insert(id);
+      if (id != sound_host_ && world.chance(7, 8)) failing_.insert(id);
     }
   }
   for (const std::string& id : hosts_) {

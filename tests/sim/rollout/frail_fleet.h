@@ -20,6 +20,8 @@ class FrailFleet {
 
   // It must be no canary, and must not ask before all other hosts are done. Empty: there is none.
   const std::string& late_host() const { return late_host_; }
+  // Its instance never fails, so it often has the last healthy one.
+  const std::string& sound_host() const { return sound_host_; }
   void add_to(const RolloutRequest& request, rollout::GroupSurvey& survey) const;
 
  private:
@@ -35,6 +37,7 @@ class FrailFleet {
   const std::vector<std::string> candidates_;
   const bool is_database_;  // Its hosts upgrade one at a time.
   std::string leader_;
+  const std::string sound_host_;
   std::string late_host_;
   std::set<std::string> of_last_release_;
   std::set<std::string> failing_;

@@ -214,9 +214,8 @@ class RolloutSimulation final : public Simulation {
     setting_.extend_survey = std::bind_front(&FrailFleet::add_to, &*frail_);
     RolloutPlan plan{.version = "1", .fleet = fleet_, .limit = {1 + draw(3)}};
     if (world.chance(1, 3)) plan.zone_limit = Share{1};
-    if (const std::string canary = any_of(hosts);
-        canary != frail_->late_host() && world.chance(2, 3))
-      plan.canaries = {canary};
+    const std::string canary = world.chance(2, 3) ? frail_->sound_host() : any_of(hosts);
+    if (canary != frail_->late_host() && world.chance(2, 3)) plan.canaries = {canary};
     if (world.chance(1, 2)) plan.waves = {{1 + draw(2)}, {100, true}};
     if (!plan.waves.empty() && world.chance(1, 2)) plan.soak = 7s;
     plan.recheck = !plan.waves.empty() && world.chance(1, 2);
