@@ -92,11 +92,12 @@ Result<std::vector<InstanceName>> edit_overrides(Store& store, const KeyTest& is
 // Applies `edit` to the overrides of the instances at `host` that only the bridges still list, and
 // adds them to `names`. An override of an election's entry would also hide the next leader.
 Result<void> edit_missing(Store& store, const std::string& host, const OverrideEdit& edit,
-                          std::vector<InstanceName>& names) {
+                          const std::vector<InstanceName>& also, std::vector<InstanceName>& names) {
   const registry::BridgeReport report = registry::read_bridge_reports(store);
   for (const auto& [service, addresses] : report.missing) {
     for (const auto& [id, address] : addresses) {
-      if (id == "leader" || machine_of({.address = address}) != host) continue;
+      const bool is_named = is_among(also, {.service = service, .id = id});
+      if (id == "leader" || (machine_of({.address = address}) != host && !is_named)) continue;
       const auto returned = session::read(store, {.key = registry::instance_key(service, id)});
       if (!returned) return returned.error();
       if (!returned->kvs.empty()) continue;
@@ -155,7 +156,7 @@ Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& h
   };
   auto names = edit_overrides(store, is_on_host(also, /*leaders=*/false), *wanted, decide);
   if (!names) return names;
-  if (auto done = edit_missing(store, *wanted, decide, *names); !done) return done.error();
+  if (auto done = edit_missing(store, *wanted, decide, also, *names); !done) return done.error();
   return names;
 }
 

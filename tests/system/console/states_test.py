@@ -257,7 +257,7 @@ class States(Acting):
     def test_a_host_is_drained_by_its_name_as_the_command_does_it(self) -> None:
         def addresses() -> list[str]:
             return self.output("discover", "web", "-w", "addr").split()
-        instances = {f"+svc/web/{name}/instance": fields(address=f"{address}:80", host=host, own_address=1)
+        instances = {f"+svc/web/{name}/instance": fields(address=f"{address}:80", host_name=host, own_address=1)
                      for name, host, address in [("a", "web-1", "10.0.0.1"), ("b", "web-1", "10.1.0.1"), ("c", "web-2", "10.0.0.2")]}
         stale = fields(**{"key.0": "+svc/api/stale/instance", "address.0": "web-1:81"})
         self.put_all(instances | {"+missing/bridge-1": stale})

@@ -340,7 +340,7 @@ TEST(Action, WarnsIfARestoreEndsARolloutsDrain) {
 
 TEST(Action, AHostsNameStandsForAllItsInstancesAndAnAddressForThoseThatHaveIt) {
   const auto on = [](const std::string& host, const std::string& address) {
-    return "address=" + address + ":80\nown_address=1\nhost=" + host + "\n";
+    return "address=" + address + ":80\nown_address=1\nhost_name=" + host + "\n";
   };
   StateCache cache;
   cache.apply({put_at(2, "+svc/api/a/instance", on("web-1.east", "10.0.0.1")),
