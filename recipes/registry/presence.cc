@@ -64,7 +64,7 @@ Census::Census(std::span<const KeyValue* const> keys, std::uint64_t cluster_id) 
   if (former_size == 0) former_size = size + std::ssize(vanished);
   is_agreed = std::ranges::all_of(present, [this](const KeyValue* record) {
     const Presence counted = Presence::of(*record);
-    return counted.size == 0 || (counted.size == size && counted.newest == newest);
+    return counted.size == 0 || (counted.size <= size && counted.newest == newest);
   });
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <compare>
 #include <string>
 #include <utility>
 #include <variant>
@@ -34,6 +35,7 @@ class PresenceMachine {
     wanted_.instance = std::move(location);
     guard_ = still_registered(instance, incarnation);
     is_removed_ = false;
+    began_at_ = std::min(began_at_, now);
     restart(incarnation, now);
   }
   void remove(Instant now) {
@@ -89,6 +91,8 @@ class PresenceMachine {
  private:
   static constexpr Duration kTtl = std::chrono::hours(24);
   static constexpr Duration kRenewal = std::chrono::minutes(20);
+  static constexpr Duration kSurge = std::chrono::minutes(1);
+  static constexpr Duration kRestart = std::chrono::minutes(10);
 
   void restart(Incarnation incarnation, Instant now) {
     ++request_;
@@ -148,8 +152,18 @@ class PresenceMachine {
             machine::SendTxn{0, {{modified_at(put.key, record->mod_revision)}, {put}}, deadline});
       }
     }
-    wanted_.size = census.size;
+    wanted_.size = std::min(census.size, usual_size(now, census.size));
     wanted_.newest = census.newest;
+  }
+  // A replacement may start before its predecessor is killed, so growth counts only when it has
+  // lasted. Instances that start together count each other at once, as does one that restarts.
+  std::int64_t usual_size(Instant now, std::int64_t size) {
+    const Duration needed = size > usual_ ? std::min(kSurge, (now - began_at_) / 2) : kRestart;
+    if (std::exchange(trend_, size <=> usual_) != (size <=> usual_)) usual_at_ = now + needed;
+    if (usual_ == 0 || now >= usual_at_) usual_ = size;
+    if (size == usual_) trend_ = std::strong_ordering::equal;
+    if (size != usual_) next_at_ = usual_at_;
+    return usual_;
   }
 
   std::string key_;
@@ -166,6 +180,10 @@ class PresenceMachine {
   bool is_refused_ = false;
   std::uint64_t request_ = 0;
   std::int64_t keys_ = 0;  // how many the service had at the last read
+  std::int64_t usual_ = 0;
+  std::strong_ordering trend_ = std::strong_ordering::equal;  // of the size, against `usual_`
+  Instant usual_at_{};  // when that trend has lasted long enough
+  Instant began_at_ = Instant::max();
   Instant next_at_ = Instant::max();
   Instant renew_at_ = Instant::max();
   Backoff backoff_{std::chrono::milliseconds(100), std::chrono::seconds(30)};

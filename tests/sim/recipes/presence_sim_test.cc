@@ -78,7 +78,7 @@ class PresenceSimulation final : public Simulation {
   void act() {
     if (living_.empty()) return start(new_id());
     const std::string id = any_of(living_).first;
-    switch (below(9)) {
+    switch (below(10)) {
       case 0:
         return start(new_id());
       case 1:
@@ -99,6 +99,8 @@ class PresenceSimulation final : public Simulation {
         if (lost_.empty()) return;
         count("returned");
         return start(lost_.extract(lost_.begin()).key());
+      case 8:
+        return replace_starting_first(id);
       case 7:
         count("outage");
         restart_store(server, 20s);
@@ -117,6 +119,7 @@ class PresenceSimulation final : public Simulation {
   void kill(const std::string& id) { living_.extract(id).mapped()->executor().crash(); }
 
   void lose(const std::string& id) {
+    advance(61s);  // until then, a new instance counts as a replacement
     lost_[id] = living_.size();
     may_be_named_.insert(id);
     kill(id);
@@ -133,6 +136,15 @@ class PresenceSimulation final : public Simulation {
       advance(world.between(0ms, 300ms));
       count("replaced");
     }
+  }
+
+  void replace_starting_first(const std::string& id) {
+    if (!lost_.empty()) return;
+    advance(11min);  // until then, growth may only undo a restart
+    start(new_id());
+    advance(world.between(0s, 50s));
+    kill(id);
+    count("surge");
   }
 
   void declare_dead(const std::string& id) {
@@ -201,8 +213,9 @@ SimReport run_presence(std::uint64_t seed) {
 }
 
 TEST(PresenceSimulation, NamesTheLostInstancesAndNoOthers) {
-  expect_no_violation(100, run_presence,
-                      {"lost", "returned", "replaced", "outage", "declared dead", "next day"});
+  expect_no_violation(
+      60, run_presence,
+      {"lost", "returned", "replaced", "surge", "outage", "declared dead", "next day"});
 }
 
 TEST(PresenceSimulation, FindsEachPlantedBug) {

@@ -10,6 +10,7 @@
 
 #include "conclave/base/os/resources.h"
 #include "conclave/base/text/format.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/registry/health_count.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/registry/own_origin.h"
@@ -190,7 +191,8 @@ Result<Outcome> run_registered(const SupervisorOptions& options,
     if (!registration) return registration.error();
     Outcome outcome = RegistrationPolicy(supervisor, request, *registration).run(*check);
     if (const auto gone = registration->withdraw(kWithdrawTimeout); !gone) {
-      supervisor.tell(gone.error().message);
+      supervisor.tell(gone.error().message + "; if it then counts as lost, run " +
+                      advised_command("override", {instance.service, instance.id}, {{"--clear"}}));
     }
     // If this fails, the lease expires by itself.
     static_cast<void>(registry->close());
