@@ -4,6 +4,7 @@
 #include <array>
 #include <functional>
 #include <map>
+#include <ranges>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -523,13 +524,17 @@ void list_hosts(RolloutState& state, const Snapshot& snapshot, HostTable& table)
 // these may be gone for good, so the outcome must not depend on them.
 void add_earlier_hosts(RolloutState& state, const HostTable& table, const Keys& keys,
                        const std::vector<KeyValue>& kvs) {
-  if (state.plan.fleet > 0 && std::ssize(state.hosts) >= state.plan.fleet) return;
+  if (std::ssize(state.hosts) >= state.plan.fleet) return;
+  std::multimap<std::int64_t, std::string, std::greater<>> latest;  // A serial is about a time.
   for (const KeyValue& kv : kvs) {
-    if (!kv.key.starts_with(keys.serials) || session::Fields::of(kv.value).has("retired")) continue;
+    if (!kv.key.starts_with(keys.serials)) continue;
+    const session::Fields fields = session::Fields::of(kv.value);
     std::string id = Keys::id_in(keys.serials, kv.key);
-    if (!table.hosts.contains(id))
-      state.hosts.push_back({.id = std::move(id), .never_asked = true});
+    if (!fields.has("retired") && !table.hosts.contains(id))
+      latest.emplace(fields.bounded_number("serial"), std::move(id));
   }
+  for (const auto& [serial, id] : latest | std::views::take(state.plan.fleet))
+    state.hosts.push_back({.id = id, .never_asked = true});
 }
 
 // Finds the hosts that could start although the rollout is refusing others. A host's address, zone

@@ -187,7 +187,7 @@ void add_rollout_findings(summary::Summary& out, const RolloutState& state, std:
   if_any_host(out, state, is_restored, [&](const RolloutHost& host, auto count) {
     out.problem("restored", first_and_more(host.id, count, "has", "have") +
                                 " a permit from before a restore, and may be drained for nothing; "
-                                "to settle that, start its conclave rollout run");
+                                "to settle that, start its run");
   });
   add_host_findings(out, state, now_ms);
   if_any_host(out, state, &RolloutHost::never_asked, [&](const RolloutHost& host, auto count) {

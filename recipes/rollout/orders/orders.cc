@@ -118,11 +118,12 @@ Result<void> skip_host(const Snapshot& snapshot, const RolloutOrder& order, Chan
 
 Result<void> retire_host(const Keys& keys, const Snapshot& snapshot, RolloutOrder order,
                          Change& change) {
-  for (const std::string& prefix :
-       {keys.holds, keys.notes, keys.warnings, keys.reports, keys.postponements, keys.successes,
-        keys.check_ins, keys.unrepaired}) {
+  for (const std::string& prefix : {keys.holds, keys.notes, keys.warnings, keys.reports,
+                                    keys.postponements, keys.successes, keys.check_ins}) {
     change.erase(Keys::of(prefix, snapshot.id));
   }
+  if (snapshot.own() == nullptr || !snapshot.own()->is_skipped())
+    change.erase(Keys::of(keys.unrepaired, snapshot.id));  // Freeing a skipped permit writes it.
   if (snapshot.latest_serial != 0) {
     change.put(Keys::of(keys.serials, snapshot.id),
                formatted("serial={}\nretired=1\n", snapshot.latest_serial));

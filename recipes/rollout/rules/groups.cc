@@ -1,7 +1,6 @@
 #include "conclave/rollout/rules/groups.h"
 
 #include <algorithm>
-#include <ranges>
 
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
@@ -85,25 +84,15 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
                                                         " is healthy and in service"};
 }
 
-// Keeps a service's last healthy instance until another one gets requests. An instance whose
-// address is the value of a successor may fail its check only for as long as the host leads.
-std::optional<RolloutRefusal> health_obstacle(const ServiceGroup& service,
-                                              const std::vector<Group>& groups) {
-  if (!service.serving.empty() || service.unavailable.empty()) return std::nullopt;
-  for (const Group& group : groups | std::views::filter(&Group::can_hand_over)) {
-    for (const Group::Member& member : group.members | std::views::filter(could_lead_elsewhere)) {
-      const auto is_its = [&](const Instance& one) {
-        return member.name.starts_with(one.address + "@");
-      };
-      if (std::ranges::any_of(service.unavailable, is_its)) return std::nullopt;
-    }
-  }
+// Keeps a service's last healthy instance until another one gets requests.
+std::optional<RolloutRefusal> health_obstacle(const ServiceGroup& service) {
+  if (!service.serving.empty() || service.idle_ids.empty()) return std::nullopt;
   return RolloutRefusal{
       RolloutReason::group_short,
       printable(
           formatted("the service {} cannot spare this host until {}{} is healthy and in service",
-                    service.name, service.unavailable.front().id,
-                    service.unavailable.size() > 1 ? " or another instance" : ""))};
+                    service.name, service.idle_ids.front(),
+                    service.idle_ids.size() > 1 ? " or another instance" : ""))};
 }
 
 // A host's upgrade script can postpone the upgrade. If the host leads an election, each such
@@ -232,7 +221,7 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
           service_obstacle(survey.services, permits, survey.machine, snapshot.id, short_group))
     return away;
   for (const ServiceGroup& service : survey.services) {
-    if (auto refusal = health_obstacle(service, survey.groups))
+    if (auto refusal = health_obstacle(service))
       return with_way_on(*refusal, repair_id(service.name));
   }
   return leader_cooldown(keys, snapshot, survey, now_ms);

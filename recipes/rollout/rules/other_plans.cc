@@ -49,8 +49,10 @@ std::string damage_of(const Snapshot& snapshot, const GroupSurvey& survey) {
       return "it is left drained by the rollout " + drain.rollout;
   }
   for (const Holder& failed : survey.failed_upgrades) {
+    // Any command rewrites the plan, so the clocks have to confirm that the plan is the later one.
+    const bool is_later = snapshot.round() > std::max(failed.round, failed.since_ms);
     const bool may_repair = !is_standing && snapshot.plan_revision > failed.mod_revision &&
-                            (snapshot.round() > failed.round || snapshot.record.begun);
+                            (is_later || snapshot.record.begun);
     if (!may_repair && !std::ranges::contains(survey.aborted_plans, failed.rollout))
       return "its upgrade has failed in the rollout " + failed.rollout;
   }

@@ -87,7 +87,7 @@ std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const
     Location location = Location::of_instance(*name, *kv);
     if (match(own, location) != Match::yes) {
       (serves ? service.serving : service.idle).push_back(std::move(location));
-      if (!serves) service.unavailable.push_back(*instance);
+      if (!serves) service.idle_ids.push_back(name->id);
     } else {
       own_override_key = override_key;
       registered_here.insert(name->service);

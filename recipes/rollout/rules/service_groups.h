@@ -19,9 +19,9 @@ namespace conclave::rollout {
 // or which fails its check there while other machines serve.
 struct ServiceGroup {
   std::string name{};
-  std::vector<Location> serving{};      // The instances on other machines that get requests.
-  std::vector<Location> idle{};         // The remaining instances on other machines.
-  std::vector<Instance> unavailable{};  // The same as `idle`, with their ids and addresses.
+  std::vector<Location> serving{};  // The instances on other machines that get requests.
+  std::vector<Location> idle{};     // The remaining instances on other machines.
+  std::vector<std::string> idle_ids{};
   bool fails_here = false;  // The machine gets no requests, so the service can spare it.
   // The drains of other machines. They remain while a rebooting machine's instances are absent.
   std::vector<Drain> drains{};

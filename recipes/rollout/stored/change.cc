@@ -165,7 +165,8 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token,
                 .drain_names = request.drain_names,
                 .services = std::move(services),
                 .former_machines = std::move(record.former_machines),
-                .reboot_mode = std::move(reboot_mode)};
+                .reboot_mode = std::move(reboot_mode),
+                .notes_repair = true};
   if (!holder.machine.empty()) holder.serial = std::max(snapshot_.latest_serial + 1, now_ms_);
   start_deadline(holder, plan.deadline);
   admits_ = true;
@@ -251,7 +252,9 @@ void Change::note_damage(Holder holder, HostState state) {
   if (!holder.is_upgrade()) return;
   const std::string key = Keys::of(keys_.unrepaired, holder.id);
   holder.output.clear();
-  if (state == HostState::failed) put(key, holder.encode());
+  const bool is_cut_short = state == HostState::skipped && holder.is_skipped();
+  if ((state == HostState::failed || is_cut_short) && holder.notes_repair)
+    put(key, holder.encode());
   if (state == HostState::done) erase(key);
 }
 
@@ -363,6 +366,7 @@ void Change::end_recheck(const std::string& failure) {
   record.reason = "its recheck has failed: " + failure;
   Holder permit = as_permit(*owed);
   permit.machine = record.machine;
+  permit.notes_repair = true;
   count_failure(permit, record.reason);
   note_damage(permit, HostState::failed);
   announce({"failure", snapshot_.id, version, record.reason});

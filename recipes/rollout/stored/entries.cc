@@ -231,6 +231,7 @@ void Holder::describe(FieldCodec& codec) {
   codec.if_set("former_machines", former_machines);
   codec.if_set("skip_reason", skip_reason);
   codec.if_set("stopping", stopping);
+  codec.if_set("notes_repair", notes_repair);
   codec.if_set("output", output);
 }
 

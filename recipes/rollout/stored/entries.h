@@ -194,6 +194,7 @@ struct Holder {
   // A copy of Record::former_machines, for whoever ends this permit without reading that record.
   std::vector<std::string> former_machines{};
   std::string reboot_mode{};  // Whether the run reboots the machine. Empty if that is unknown.
+  bool notes_repair = false;  // Its success deletes its key below Keys::unrepaired, unlike 0.11's.
   std::string rollout{};      // Set only in GroupSurvey::other_permits. Not stored.
   std::string skip_reason{};  // The operator's reason, if is_skipped().
   bool stopping = false;      // The host has seen the skip, and frees the permit after its script.

@@ -67,7 +67,7 @@ void FrailFleet::add_to(const RolloutRequest& request, rollout::GroupSurvey& sur
     if (key.starts_with(registry::service_prefix(kRolloutService))) entries.push_back(kv);
   }
   for (rollout::ServiceGroup& service : rollout::service_groups(entries, survey.machine)) {
-    if (!knows_rules) service.unavailable.clear();
+    if (!knows_rules) service.idle_ids.clear();
     if (knows_rules || !service.fails_here) survey.services.push_back(std::move(service));
   }
   if (!std::ranges::contains(candidates_, request.id)) return;

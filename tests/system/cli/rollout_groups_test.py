@@ -56,16 +56,6 @@ class Elections(Groups):
             self.ends(self.upgrade(number, NOTE))
         self.assertEqual(self.leader(), f"127.0.0.{done}:5432")
 
-    def test_an_instance_that_only_the_leader_has_up_does_not_keep_the_leader(self) -> None:
-        self.candidates(2)
-        self.order("start")
-        for service, port in ("writer", 5432), ("web", 80):
-            self.do("put", f"+svc/{service}/1/instance", f"address=127.0.0.1:{port}")
-            self.do("put", f"+svc/{service}/2/instance", f"address=127.0.0.2:{port}\nstatus=down")
-        self.is_refused(1, "the service web cannot spare this host")
-        self.do("del", "+svc/web/2/instance")
-        self.ends(self.upgrade(1, NOTE, "--timeout", 0))
-
     def test_a_database_goes_one_machine_at_a_time_also_across_plans_and_releases(self) -> None:
         self.database()
         self.order("start", "--limit", 3)

@@ -60,9 +60,14 @@ class OnConclaved(Groups):
         self.ends(self.host("h1", NOTE, "--drain=false"))
         self.ends(self.reboot(1))
         is_spared(2)
+        skipped = self.host("h3", BLOCK, "--drain=false")
+        self.until("its start", lambda: "h3 good" in self.lines())
+        self.order("skip", "h3")
+        skipped.wait(120)
+        is_spared(3)
         self.order("abort")
         self.ends(self.reboot(2))
-        self.assertEqual(self.lines(), ["h1 good", "h1 reboots", "h2 reboots"])
+        self.assertEqual(self.lines(), ["h1 good", "h1 reboots", "h3 good", "h2 reboots"])
 
     def test_a_recheck_takes_turns_with_a_reboot(self) -> None:
         self.order("start", "--version", "v2", "--waves", "1,100%", "--recheck", "--soak", "1s")

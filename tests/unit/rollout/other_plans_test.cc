@@ -71,7 +71,7 @@ TEST(OtherPlans, OnlyAVersionRebootsAFailedUpgradeAndOnlyAfterItsCommand) {
 
 TEST(OtherPlans, OnlyALaterUpgradeRebootsAMachineWhoseUpgradeHasFailed) {
   const GroupSurvey survey{.reboot_mode = kRebootsIfNeeded,
-                           .failed_upgrades = {{.round = 20, .mod_revision = 7}}};
+                           .failed_upgrades = {{.round = 20, .since_ms = 25, .mod_revision = 7}}};
   const auto waits = [&](const char* version, std::int64_t round, std::int64_t ordered_at,
                          bool is_retry = false) {
     const Snapshot snapshot{.plan = StoredPlan{.terms = {.version = version}, .round = round},
@@ -83,6 +83,7 @@ TEST(OtherPlans, OnlyALaterUpgradeRebootsAMachineWhoseUpgradeHasFailed) {
   EXPECT_TRUE(waits("", 30, 8));
   EXPECT_TRUE(waits("2", 30, 6));
   EXPECT_TRUE(waits("2", 10, 8));
+  EXPECT_TRUE(waits("2", 22, 8));
   EXPECT_FALSE(waits("2", 10, 8, /*is_retry=*/true))
       << "two failed plans would wait for each other";
 }

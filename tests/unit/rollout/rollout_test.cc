@@ -475,13 +475,16 @@ TEST_F(RolloutTest, TheHostsOfEarlierVersionsAreNamedWhileTheFleetLacksSome) {
     std::string ids;
     for (const RolloutHost& host : rollout.status().value().hosts)
       ids += host.never_asked ? host.id : "";
+    std::ranges::sort(ids);
     return ids;
   };
   start({.version = "1", .fleet = 4});
   for (const char* id : {"a", "b", "c", "d"}) upgrade(id);
   order(Order::retire, "d");
-  start({.version = "2", .fleet = 2});
+  start({.version = "2", .fleet = 4});
   EXPECT_EQ(absent(), "abc");
+  start({.version = "3", .fleet = 2});
+  EXPECT_EQ(absent().size(), 2U);
   upgrade("b");
   EXPECT_EQ(absent(), "ac");
   upgrade("a");

@@ -191,9 +191,8 @@ int run_order(const Arguments& arguments, OrderKind kind) {
       (order.kind == OrderKind::set && arguments.has(kKeepUpFlag) && !state->plan.keep_up.empty()))
     advise_keep_up(*client, *state);
   if (flags->json) return print(rollout_json(*state).line());
-  const std::string id = order.host.empty()
-                             ? ""
-                             : rollout::find_host_of(*client, state->name, order.host).value_or("");
+  std::string id = order.host;
+  if (!id.empty()) id = rollout::find_host_of(*client, state->name, id).value_or(id);
   std::erase_if(state->hosts, [&id](const RolloutHost& host) { return host.id != id; });
   state->successes.clear();
   return print(rollout_text(*state));
