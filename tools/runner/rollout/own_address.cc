@@ -17,23 +17,14 @@
 
 #include "conclave/base/os/host_identity.h"
 #include "conclave/base/os/resolver.h"
+#include "conclave/base/os/this_machine.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/registry/own_origin.h"
 #include "conclave/rollout/location/location.h"
+#include "conclave/runner/health/address_check.h"
 
 namespace conclave::runner {
 namespace {
-
-// /proc/net prints an address as 32-bit words in the processor's byte order, each as 8 hex digits.
-bool is_loopback_in_proc(const std::string& address) {
-  std::vector<std::uint32_t> words;
-  for (std::size_t at = 0; at + 8 <= address.size(); at += 8) {
-    words.push_back(ntohl(static_cast<std::uint32_t>(std::stoul(address.substr(at, 8), {}, 16))));
-  }
-  if (words == std::vector<std::uint32_t>{0, 0, 0, 1}) return true;
-  const bool is_ipv4 = words.size() == 1 || (words.size() == 4 && words[0] == 0);
-  return is_ipv4 && words.back() >> 24 == 127;
-}
 
 // Identifies a process's network namespace by a file that, unlike ns/net, every user may see.
 ino_t network_of_process(const std::string& pid) {
@@ -151,20 +142,10 @@ std::set<std::string> enclosing_rollouts(const std::string& key_namespace) {
   return names;
 }
 
-// The kernel lists the listening sockets first, so the many connections of a server are not read.
 std::set<std::uint16_t> listening_ports() {
   std::set<std::uint16_t> ports;
-  for (const char* path : {"/proc/self/net/tcp", "/proc/self/net/tcp6"}) {
-    std::ifstream file(path);
-    std::string line;
-    for (std::getline(file, line); std::getline(file, line);) {
-      std::string slot, local, remote, state;
-      std::istringstream(line) >> slot >> local >> remote >> state;
-      const std::size_t colon = local.find(':');
-      if (state != "0A" || colon == std::string::npos) break;
-      if (is_loopback_in_proc(local.substr(0, colon))) continue;
-      ports.insert(static_cast<std::uint16_t>(std::stoul(local.substr(colon + 1), {}, 16)));
-    }
+  for (const BoundSocket& socket : bound_sockets("tcp")) {
+    if (!is_loopback(socket.ip)) ports.insert(socket.port);
   }
   return ports;
 }
