@@ -42,23 +42,25 @@ Result<std::string> with_own_host(const std::string& address,
   Error error{Errc::invalid_argument,
               "the cluster is reached over loopback, which other hosts cannot use; write HOST" +
                   address + ", or give the members' own addresses in --endpoints"};
+  std::vector<SocketAddress> targets;
   for (const std::string& endpoint : endpoints) {
     const Result<Url> url = parse_url(endpoint.contains("://") ? endpoint : "http://" + endpoint);
     if (!url) continue;
-    const Result<std::vector<SocketAddress>> targets = resolve_host(url->host, url->port);
-    if (!targets) error = {Errc::unavailable, url->host + ": " + targets.error().message};
-    for (const SocketAddress& target : targets.value_or(std::vector<SocketAddress>())) {
-      const UniqueFd probe(::socket(target.family(), SOCK_DGRAM | SOCK_CLOEXEC, 0));
-      // A temporary IPv6 address would be gone within days.
-      const int stable = IPV6_PREFER_SRC_PUBLIC;
-      ::setsockopt(probe.get(), IPPROTO_IPV6, IPV6_ADDR_PREFERENCES, &stable, sizeof(stable));
-      if (::connect(probe.get(), target.get(), target.size) != 0) {
-        error = {Errc::unavailable, "no route leads to " + url->host};
-      } else if (const std::string own = SocketAddress::of_socket(probe.get()).ip();
-                 !is_loopback(own)) {
-        return Url{.scheme = "", .host = own, .port = *port}.address();
-      }
-    }
+    const Result<std::vector<SocketAddress>> found = resolve_host(url->host, url->port);
+    if (found) targets.append_range(*found);
+    if (!found) error = {Errc::unavailable, url->host + ": " + found.error().message};
+  }
+  // Many servers listen only on IPv4, and a route for IPv6 often comes later at a boot.
+  std::ranges::stable_partition(targets, [](const auto& one) { return one.family() == AF_INET; });
+  for (const SocketAddress& target : targets) {
+    const UniqueFd probe(::socket(target.family(), SOCK_DGRAM | SOCK_CLOEXEC, 0));
+    // A temporary IPv6 address would be gone within days.
+    const int stable = IPV6_PREFER_SRC_PUBLIC;
+    ::setsockopt(probe.get(), IPPROTO_IPV6, IPV6_ADDR_PREFERENCES, &stable, sizeof(stable));
+    const bool has_route = ::connect(probe.get(), target.get(), target.size) == 0;
+    const std::string own = SocketAddress::of_socket(probe.get()).ip();
+    if (!has_route) error = {Errc::unavailable, "no route leads to " + target.ip()};
+    if (has_route && !is_loopback(own)) return Url{"", own, *port}.address();
   }
   return Error{error.code,
                formatted("cannot find this host's address for {}: {}", address, error.message)};
