@@ -13,6 +13,7 @@
 #include "conclave/base/text/split.h"
 #include "conclave/base/text/url.h"
 #include "conclave/registry/host_match.h"
+#include "conclave/registry/presence.h"
 #include "conclave/rollout/location/location.h"
 #include "conclave/rollout/stored/entries.h"
 #include "conclave/session/fields.h"
@@ -48,6 +49,7 @@ std::vector<HostRecord> merged_records(std::vector<HostRecord> records) {
       continue;
     }
     HostRecord& all = merged.back();
+    if (one.kind == HostRecord::Kind::instance) continue;  // The second is its presence record.
     if (all.name.empty()) all.name = one.name;
     if (all.state.empty()) std::tie(all.state, all.version) = std::tie(one.state, one.version);
     if (!one.fingerprint.empty() && (one.is_live || all.fingerprint.empty()))
@@ -79,6 +81,15 @@ void disown_proxies(std::vector<HostRecord>& records) {
   }
 }
 
+// An old record of a rollout or an election may be from before a reinstallation, and a lost
+// instance from before a reboot.
+bool is_of_other_system(const HostRecord& record, const std::string& running) {
+  const std::string& own = record.fingerprint;
+  if (own.empty() || running.empty() || rollout::is_same_network(own, running)) return false;
+  return record.is_live || (record.kind == HostRecord::Kind::instance &&
+                            !running.starts_with(rollout::installation_in(own)));
+}
+
 // Puts each record on the host that its strongest clue leads to. A clue that several hosts have
 // leads nowhere, as with a virtual address or the installation of clones.
 class HostGrouping {
@@ -88,32 +99,30 @@ class HostGrouping {
     std::erase(record.aliases, "");
     if (name.empty() && record.aliases.empty()) return;
     const std::string network = rollout::network_in(record.fingerprint);
-    const std::string running_on = record.is_live ? network : "";
+    const std::string installation = rollout::installation_in(record.fingerprint);
     // The first clue gathers the records that say the same, even if all other clues are shared.
     const bool is_anonymous = name.empty() && network.empty();
     std::vector<std::string> clues{(is_anonymous ? record.aliases.front() : name) + '\n' + network,
                                    record.fingerprint,
                                    name.empty() ? "" : name + '\n',
                                    network,
-                                   rollout::installation_in(record.fingerprint),
+                                   installation,
                                    name};
     clues.append_range(record.aliases);
     std::erase(clues, "");
-    const auto agree = [](const std::string& one, const std::string& other) {
-      return one.empty() || other.empty() || one == other;
-    };
     std::size_t place = hosts.size();
     for (const std::string& clue : clues) {
       const auto found = places_.find(clue);
       if (found == places_.end() || found->second == kSeveral) continue;
-      if (!agree(name, hosts[found->second].name) || !agree(running_on, networks_[found->second]))
-        continue;
+      const std::string& name_there = hosts[found->second].name;
+      if (!name.empty() && !name_there.empty() && name != name_there) continue;
+      if (is_of_other_system(record, running_[found->second])) continue;
       place = found->second;
       break;
     }
     if (place == hosts.size()) {
       hosts.push_back({.name = name});
-      networks_.push_back(running_on);
+      running_.push_back(record.is_live ? record.fingerprint : "");
     }
     for (std::string& clue : clues) {
       std::size_t& known = places_.try_emplace(std::move(clue), place).first->second;
@@ -128,7 +137,7 @@ class HostGrouping {
  private:
   static constexpr std::size_t kSeveral = SIZE_MAX;
   std::unordered_map<std::string, std::size_t> places_;
-  std::vector<std::string> networks_;  // for each host, the /NETWORK of its running system
+  std::vector<std::string> running_;  // for each host, the fingerprint of its running system
 };
 
 }  // namespace
@@ -205,20 +214,27 @@ std::vector<KnownHost> group_hosts(std::vector<HostRecord> records) {
 
 Result<std::vector<KnownHost>> read_hosts(Store& store, const std::string& own_prefix) {
   std::vector<HostRecord> records;
+  std::vector<HostRecord> seen;  // Gateways may still send requests to an instance that is lost.
+  const auto take = [&](const GetResult& page) -> Result<bool> {
+    for (const KeyValue& kv : page.kvs) {
+      add_host_records(kv, records);
+      if (const auto name = registry::parse_presence_key(kv.key))
+        add_host_records(
+            {registry::instance_key(name->service, name->id), registry::Presence::of(kv).instance},
+            seen);
+    }
+    return true;
+  };
   const auto read_below = [&](const std::string& prefix) {
     const Get first{.key = prefix, .range_end = prefix_end(prefix), .limit = 2000};
-    return session::read_in_pages(store, first, session::Pages::each_at_newest,
-                                  [&records](const GetResult& page) -> Result<bool> {
-                                    for (const KeyValue& kv : page.kvs)
-                                      add_host_records(kv, records);
-                                    return true;
-                                  });
+    return session::read_in_pages(store, first, session::Pages::each_at_newest, take);
   };
   for (const std::string_view root : {roots::kElections, roots::kRollouts, roots::kServices}) {
     Result<void> read = read_below(std::string(root));
     if (!read && own_prefix.starts_with(root)) read = read_below(own_prefix);
     if (!read && read.error().reason != ErrorReason::missing_right) return read.error();
   }
+  records.append_range(std::move(seen));
   return group_hosts(std::move(records));
 }
 

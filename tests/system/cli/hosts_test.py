@@ -74,14 +74,21 @@ class OnConclaved(Cloud):
         self.shell(3, "ip link set eth0 down")
         self.until("the loss", lambda: self.runs_on("node3") == ["web 10.0.3.2:8080 lost"])
         self.assertRegex(self.output("hosts"), r"\nnode3 +10.0.3.2 +web lost +web lost\n")
+        self.assertEqual(self.hosts()["node2"]["problems"], [])
+        # A gateway reports that it still hands the instance out.
+        lease = json.loads(self.output("lease", "grant", 600, "-w", "json"))["ID_hex"]
+        self.do("put", "--lease", lease, f"+missing/bridge-{lease}", "address.0=10.0.3.2:8080\nkey.0=+svc/web/10.0.3.2:8080/instance\n")
+        self.assertEqual(self.output("override", "--host", "node3", "--status", "draining"), "web 10.0.3.2:8080\n")
 
     def test_an_address_that_others_cannot_use_is_refused(self) -> None:
         self.endpoints = "127.0.0.1:2379,localhost:2379"
         for words in ("register", "web", ":8080"), ("elect", "db", ":5432", "--database", "postgresql"):
             self.refuses(123, f"this host's address for {words[2]}: the cluster is reached over loopback", *words)
-        self.endpoints = "127.0.0.1:2379,10.0.1.2:2379"
+        self.shell(1, "ip address add 2001:db8::2/64 dev eth0 nodad")
+        self.endpoints = "127.0.0.1:2379,[2001:db8::2]:2379,10.0.1.2:2379"
         self.conclave_on(1, "register", "web", ":8080", "--check", "true")
         self.until("the instance", lambda: self.output("discover", "web", "-w", "addr") == "10.0.1.2:8080\n")
+        self.endpoints = "10.0.1.2:2379"
         self.shell(2, "ip route del default")
         self.refuses(122, "no route leads to 10.0.1.2", "register", "web", ":8080")
 

@@ -111,6 +111,16 @@ TEST(KnownHosts, ARecordWithoutANameFindsItsHost) {
             (Texts{"10.0.0.2: 10.0.0.2:80", "one: 10.0.0.1:80 one", "two: two"}));
 }
 
+TEST(KnownHosts, ALostInstanceBelongsToItsRebootedHostButNotToANamesake) {
+  KeyValue before_reboot =
+      instance_at("10.0.0.1:81", "host_name=box fingerprint=a/0 own_address=1");
+  KeyValue of_namesake = instance_at("10.0.0.2:80", "host_name=box fingerprint=b/2 own_address=1");
+  before_reboot.lease = of_namesake.lease = 0;
+  EXPECT_EQ(outline_of({instance_at("10.0.0.1:80", "host_name=box fingerprint=a/1 own_address=1"),
+                        before_reboot, of_namesake}),
+            (Texts{"box: 10.0.0.1:80 10.0.0.1:81", "box: 10.0.0.2:80"}));
+}
+
 // All hosts are clones with one virtual address, and some have rebooted since their results.
 TEST(KnownHosts, AnyMixOfRecordsInAnyOrderGivesTheTrueHosts) {
   for (unsigned seed = 0; seed < 100; ++seed) {

@@ -75,7 +75,7 @@ std::vector<KnownHost> hosts_of(const Model& model) {
 
 std::vector<std::vector<const Finding*>> problems_of(const Model& model,
                                                      const std::vector<KnownHost>& hosts) {
-  // A problem names a record's id or a host's name, alone or as in "the data of ID".
+  // A problem names a record's id, alone or as in "the data of ID".
   std::map<std::pair<Section, std::string_view>, std::multimap<std::string_view, const Finding*>>
       named;
   for (const Finding& one : model.cache.findings()) {
@@ -97,10 +97,8 @@ std::vector<std::vector<const Finding*>> problems_of(const Model& model,
     for (const HostRecord& record : host.records) {
       const auto& of_item =
           named[{kSectionsOfRecords.at(std::to_underlying(record.kind)), record.item}];
-      for (const std::string* origin : {&record.id, &host.name}) {
-        for (auto [each, end] = of_item.equal_range(*origin); each != end; ++each)
-          if (!std::ranges::contains(own, each->second)) own.push_back(each->second);
-      }
+      for (auto [each, end] = of_item.equal_range(record.id); each != end; ++each)
+        if (!std::ranges::contains(own, each->second)) own.push_back(each->second);
     }
   }
   return problems;
