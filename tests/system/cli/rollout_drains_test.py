@@ -270,7 +270,7 @@ class Defaults(Machine):
         self.assertEqual(self.in_service(*quick), [])
         self.assertEqual(self.in_service("--drain=false"), ["web", "db"])
         self.assertEqual(self.in_service("--drain-service", "web", *quick), ["db"])
-        self.announce("db/a", "down")
+        self.do("del", "+svc/db/a/instance")
         self.assertEqual(self.in_service(*quick), ["db"])
         self.assertEqual(self.in_service("--drain", *quick), [])
 
