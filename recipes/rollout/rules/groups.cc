@@ -199,19 +199,20 @@ bool is_permit_at(const Holder& permit, const std::vector<std::string>& hosts) {
 std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& snapshot,
                                              const GroupSurvey& survey, std::int64_t now_ms,
                                              std::string* short_group) {
-  const RolloutPlan& plan = snapshot.plan.value().terms;
   if (auto busy = machine_obstacle(snapshot, survey, now_ms)) return busy;
-  if (plan.ignore_groups) return std::nullopt;
+  if (snapshot.plan.value().terms.ignore_groups) return std::nullopt;
   std::vector<Holder> permits = snapshot.holders;
   permits.append_range(survey.other_permits);
   const auto with_way_on = [&](RolloutRefusal refusal, const std::string& group) {
     if (refusal.reason != RolloutReason::group_short) return refusal;
     if (short_group != nullptr) *short_group = group;
-    refusal.text += std::ranges::contains(canaries_due(snapshot), snapshot.id)
-                        ? "; if the repair needs this version, run " +
-                              advised_command("rollout skip", {keys.name, snapshot.id})
-                        : "; to accept an outage instead, run " +
-                              advised_command("rollout set", {keys.name}, {{"--ignore-groups"}});
+    if (std::ranges::count(canaries_due(snapshot), snapshot.id) > 0) {
+      refusal.text += "; if the repair needs this version, run " +
+                      advised_command("rollout skip", {keys.name, snapshot.id});
+    } else {
+      refusal.text += "; to accept an outage instead, run " +
+                      advised_command("rollout set", {keys.name}, {{"--ignore-groups"}});
+    }
     return refusal;
   };
   for (const Group& group : survey.groups) {

@@ -104,8 +104,7 @@ std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const
   std::vector<ServiceGroup> services;
   for (auto& [name, service] : all) {
     service.name = name;
-    service.fails_here =
-        service.fails_here && !served_here.contains(name) && !service.serving.empty();
+    service.fails_here &= !served_here.contains(name) && !service.serving.empty();
     if (service.fails_here || served_here.contains(name)) services.push_back(std::move(service));
   }
   return services;
