@@ -43,8 +43,8 @@ class PresenceMachine {
     restart({}, now);
     actions_.emplace_back(machine::SendRevoke{lease_, now + machine::kRequestTimeout});
   }
-  // Whether the store may have taken a record from this machine, so that the user may delete it.
-  bool has_written() const { return has_written_ && !is_refused_; }
+  // Whether the store may have the record, and the user may delete it.
+  bool has_record() const { return has_record_ && !is_refused_; }
 
   void on_cluster(std::uint64_t cluster_id) { cluster_id_ = cluster_id; }
   void on_timer(Instant now) {
@@ -127,10 +127,8 @@ class PresenceMachine {
     wanted_.size = wanted_.newest = 0;
     if (!all.more) count_and_tidy(now, all.kvs);
     const Put put{key_, wanted_.encode(cluster_id_, lease_), lease_};
-    if (own.empty() || own.front().value != put.value) {
-      has_written_ = true;
-      return send(now, {guard_, {put}});
-    }
+    has_record_ = true;
+    if (own.empty() || own.front().value != put.value) return send(now, {guard_, {put}});
     if (all.more) return count_later(now);
     actions_.emplace_back(machine::StartWatch{
         .watch = {prefix_, prefix_end(prefix_), /*start_revision=*/read.revision + 1}});
@@ -175,7 +173,7 @@ class PresenceMachine {
   Incarnation incarnation_;
   std::vector<Compare> guard_;  // so that a late write cannot bring the record back
   bool has_lease_ = false;
-  bool has_written_ = false;
+  bool has_record_ = false;
   bool is_removed_ = false;
   bool is_refused_ = false;
   std::uint64_t request_ = 0;

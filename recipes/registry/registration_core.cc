@@ -44,7 +44,7 @@ RegistrationCore::RegistrationCore(Store& store, Instance instance, std::uint64_
 // The presence record goes in the same transaction, so that the instance never seems lost.
 void RegistrationCore::transmit(machine::SendTxn send, Store::Done<TxnResult> done) {
   const Instance& wanted = machine_.wanted();
-  if (machine_.is_retiring() && presence_->machine().has_written())
+  if (machine_.is_retiring() && presence_->machine().has_record())
     send.txn.success.emplace_back(Delete{presence_key(wanted.service, wanted.id)});
   Driver::transmit(std::move(send), std::move(done));
 }
