@@ -46,6 +46,7 @@ class PresenceMachine {
   // Whether the store may have the record, and the user may delete it.
   bool has_record() const { return has_record_ && !is_refused_; }
 
+  void expect_instances(std::int64_t count) { keys_ = 2 * count; }
   void on_cluster(std::uint64_t cluster_id) { cluster_id_ = cluster_id; }
   void on_timer(Instant now) {
     const Instant deadline = now + machine::kRequestTimeout;
@@ -57,8 +58,8 @@ class PresenceMachine {
     next_at_ = Instant::max();
     if (!has_lease_) return actions_.push_back(machine::SendGrant{lease_, kTtl, deadline});
     // Without a limit, thousands of instances that start together would each read all the others.
-    send(now,
-         {.success = {Get{key_}, Get{prefix_, prefix_end(prefix_), /*limit=*/keys_ * 9 / 8 + 24}}});
+    const Get all{prefix_, prefix_end(prefix_), /*limit=*/keys_ * 9 / 8 + kFewKeys};
+    send(now, {.success = {Get{key_}, counts_later_ ? Get{key_} : all}});
   }
   void on_grant(Instant now, const Result<Grant>& answer) {
     if (incarnation_ == Incarnation()) return;
@@ -89,6 +90,7 @@ class PresenceMachine {
   auto take_actions() { return std::exchange(actions_, {}); }
 
  private:
+  static constexpr std::int64_t kFewKeys = 24;
   static constexpr Duration kTtl = std::chrono::hours(24);
   static constexpr Duration kRenewal = std::chrono::minutes(20);
   static constexpr Duration kSurge = std::chrono::minutes(1);
@@ -98,9 +100,9 @@ class PresenceMachine {
     ++request_;
     incarnation_ = incarnation;
     has_lease_ = false;
-    // After an outage, the registrations of a large service go first.
-    const std::chrono::milliseconds pause(random_.below(2 * static_cast<std::uint64_t>(keys_) + 1));
-    next_at_ = incarnation == Incarnation() ? Instant::max() : now + pause;
+    // Even a read with a limit makes the store count all keys, which delays the registrations.
+    counts_later_ = keys_ > kFewKeys;
+    next_at_ = incarnation == Incarnation() ? Instant::max() : now;
     renew_at_ = Instant::max();
     actions_.emplace_back(machine::StopWatch{});
   }
@@ -123,13 +125,14 @@ class PresenceMachine {
   void on_read(Instant now, const TxnResult& read) {
     const auto& own = std::get<GetResult>(read.results.at(0)).kvs;
     const auto& all = std::get<GetResult>(read.results.at(1));
-    keys_ = all.count;
-    wanted_.size = wanted_.newest = 0;
-    if (!all.more) count_and_tidy(now, all.kvs);
+    const bool has_counted = !std::exchange(counts_later_, false);
+    if (has_counted) keys_ = all.count;
+    if (all.more) wanted_.size = wanted_.newest = 0;
+    if (has_counted && !all.more) count_and_tidy(now, all.kvs);
     const Put put{key_, wanted_.encode(cluster_id_, lease_), lease_};
     has_record_ = true;
     if (own.empty() || own.front().value != put.value) return send(now, {guard_, {put}});
-    if (all.more) return count_later(now);
+    if (!has_counted || all.more) return count_later(now);
     actions_.emplace_back(machine::StartWatch{
         .watch = {prefix_, prefix_end(prefix_), /*start_revision=*/read.revision + 1}});
   }
@@ -173,6 +176,7 @@ class PresenceMachine {
   Incarnation incarnation_;
   std::vector<Compare> guard_;  // so that a late write cannot bring the record back
   bool has_lease_ = false;
+  bool counts_later_ = false;
   bool has_record_ = false;
   bool is_removed_ = false;
   bool is_refused_ = false;

@@ -49,7 +49,8 @@ void RegistrationCore::transmit(machine::SendTxn send, Store::Done<TxnResult> do
   Driver::transmit(std::move(send), std::move(done));
 }
 
-void RegistrationCore::start(LeaseId lease, std::function<void()> done) {
+void RegistrationCore::start(LeaseId lease, std::int64_t siblings, std::function<void()> done) {
+  presence_->machine().expect_instances(siblings);
   done_ = std::move(done);
   machine_.on_lease(executor().now(), lease);
   machine_.start(executor().now());

@@ -105,7 +105,10 @@ std::shared_ptr<RegistrationCore> RegistryCore::make_registration(Instance insta
 void RegistryCore::announce(const std::shared_ptr<RegistrationCore>& registration) {
   if (closed_) return registration->end();
   registrations_.emplace(++announced_, registration);
-  registration->start(lease_, if_alive(*this, [this, number = announced_] {
+  const std::string service = registration->instance().service;
+  registration->start(lease_, ++sizes_[service],
+                      if_alive(*this, [this, number = announced_, service] {
+                        if (--sizes_[service] == 0) sizes_.erase(service);
                         registrations_.erase(number);
                         if (session_) session_->note_release();
                       }));

@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "conclave/base/random.h"
@@ -70,6 +71,7 @@ class RegistryCore final : public std::enable_shared_from_this<RegistryCore>,
   bool closed_ = false;
   std::atomic<bool> is_close_announced_ = false;
   std::uint64_t announced_ = 0;
+  std::map<std::string, std::int64_t> sizes_;  // the number of registrations, by service
   std::map<std::uint64_t, std::shared_ptr<RegistrationCore>> registrations_;  // by announced_
 };
 
