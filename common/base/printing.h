@@ -17,11 +17,13 @@
 //   std::cout << std::format("{} with fence {}\n", session.state(), lock.fence());
 namespace conclave {
 
-// This stands before every to_text(), so that it finds them only for Conclave's own types.
+// is_conclave_type() is declared after the concept, so that only the types of this namespace find it.
 template <class T>
 concept HasText = requires(const T& value) {
+  is_conclave_type(value);
   to_text(value);
 };
+void is_conclave_type(const auto& value);
 
 namespace printing_detail {
 
@@ -68,8 +70,9 @@ std::basic_ostream<char, Traits>& operator<<(std::basic_ostream<char, Traits>& o
 
 }  // namespace conclave
 
-template <conclave::HasText T>
-struct std::formatter<T, char> : std::formatter<std::string_view, char> {
+// `Char` is a parameter, so that a program's formatter for all enums is more specialized than this.
+template <conclave::HasText T, std::same_as<char> Char>
+struct std::formatter<T, Char> : std::formatter<std::string_view, char> {
   auto format(const T& value, auto& context) const {
     return std::formatter<std::string_view, char>::format(to_text(value), context);
   }

@@ -31,6 +31,8 @@ namespace result_detail {
 
 [[noreturn]] void abort_for_missing_value(const Error& error);
 
+struct AsError {};  // for a Result whose value and error may have the same type
+
 // std::expected<T, E>, recognized without its header, which C++20 lacks.
 template <class X, class T, class E>
 concept Expected = std::is_same_v<typename X::value_type, T> &&
@@ -53,11 +55,15 @@ To keep_value(R&& result) {
                     [](auto&&... value) { return To(std::forward<decltype(value)>(value)...); });
 }
 
+// The Result for a Result or a std::expected.
+template <class X, class Plain = std::remove_cvref_t<X>>
+using ResultFor = Result<typename Plain::value_type, typename Plain::error_type>;
+
 template <class R, class F>
 auto and_then(R&& result, F&& next) {
-  if (result) return with_value(std::forward<R>(result), std::forward<F>(next));
-  using To = std::remove_cvref_t<decltype(with_value(std::declval<R>(), std::declval<F>()))>;
-  return To(std::forward<R>(result).error());
+  using To = ResultFor<decltype(with_value(std::declval<R>(), std::declval<F>()))>;
+  if (!result) return To(AsError(), std::forward<R>(result).error());
+  return To(with_value(std::forward<R>(result), std::forward<F>(next)));
 }
 
 template <class R, class F>
@@ -67,7 +73,7 @@ auto transform(R&& result, F&& change) {
   };
   using Value = std::remove_cvref_t<decltype(call())>;
   using To = Result<Value, typename std::remove_cvref_t<R>::error_type>;
-  if (!result) return To(std::forward<R>(result).error());
+  if (!result) return To(AsError(), std::forward<R>(result).error());
   if constexpr (std::is_void_v<Value>) {
     return call(), To();
   } else {
@@ -77,8 +83,8 @@ auto transform(R&& result, F&& change) {
 
 template <class R, class F>
 auto or_else(R&& result, F&& recover) {
-  if (!result) return std::invoke(std::forward<F>(recover), std::forward<R>(result).error());
-  using To = std::remove_cvref_t<std::invoke_result_t<F, decltype(std::declval<R>().error())>>;
+  using To = ResultFor<std::invoke_result_t<F, decltype(std::declval<R>().error())>>;
+  if (!result) return To(std::invoke(std::forward<F>(recover), std::forward<R>(result).error()));
   return keep_value<To>(std::forward<R>(result));
 }
 
@@ -87,7 +93,7 @@ auto transform_error(R&& result, F&& change) {
   return or_else(std::forward<R>(result), [&]<class E>(E&& error) {
     using Value = typename std::remove_cvref_t<R>::value_type;
     using To = Result<Value, std::remove_cvref_t<std::invoke_result_t<F, E>>>;
-    return To(std::invoke(std::forward<F>(change), std::forward<E>(error)));
+    return To(AsError(), std::invoke(std::forward<F>(change), std::forward<E>(error)));
   });
 }
 
@@ -178,10 +184,12 @@ class [[nodiscard]] Result : public result_detail::Base<T, E> {
   using error_type = E;
 
   Result(T value) : value_(std::in_place, std::move(value)) {}  // NOLINT: implicit on purpose
-  Result(E error) : Base(std::move(error)) {}                   // NOLINT: implicit on purpose
+  Result(E error) requires(!std::is_same_v<T, E>) : Base(std::move(error)) {}  // NOLINT: likewise
+  Result(result_detail::AsError /*unused*/, E error) : Base(std::move(error)) {}
   template <result_detail::Expected<T, E> X>
   Result(X other)  // NOLINT: implicit on purpose
-      : Result(other ? Result(*std::move(other)) : Result(std::move(other).error())) {}
+      : Result(other ? Result(*std::move(other))
+                     : Result(result_detail::AsError(), std::move(other).error())) {}
 
   T& operator*() & CONCLAVE_LIFETIME_BOUND { return checked(); }
   const T& operator*() const& CONCLAVE_LIFETIME_BOUND { return checked(); }
@@ -226,6 +234,7 @@ class [[nodiscard]] Result<void, E> : public result_detail::Base<void, E> {
 
   Result() = default;
   Result(E error) : Base(std::move(error)) {}  // NOLINT: implicit on purpose
+  Result(result_detail::AsError /*unused*/, E error) : Base(std::move(error)) {}
   template <result_detail::Expected<void, E> X>
   Result(X other)  // NOLINT: implicit on purpose
       : Result(other ? Result() : Result(std::move(other).error())) {}

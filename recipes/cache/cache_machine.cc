@@ -6,6 +6,8 @@
 namespace conclave::cache {
 
 constexpr std::int64_t kPageBytes = std::int64_t{1} << 20;
+// To find the latest write, etcd loads every key of the range from its disk.
+constexpr Duration kScanTimeout = std::chrono::minutes(1);
 
 std::optional<Result<KeyView>> State::sync_result(std::uint64_t number) const {
   if (synced >= number) return view;
@@ -50,8 +52,7 @@ void CacheMachine::on_sync_read(Instant now, const Result<GetResult>& answer) {
     latest.sort_target = SortTarget::mod_revision;
     latest.keys_only = true;
     latest.min_mod_revision = revision() + 1;
-    actions_.emplace_back(
-        machine::SendGet{++request_, std::move(latest), now + machine::kRequestTimeout});
+    actions_.emplace_back(machine::SendGet{++request_, std::move(latest), now + kScanTimeout});
   }
 }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "conclave/base/os/condition_variable.h"
+#include "conclave/base/stop.h"
 #include "conclave/cache/cache_machine.h"
 #include "conclave/machine/driver.h"
 #include "conclave/machine/own_thread.h"
@@ -65,16 +66,13 @@ class KeyCache::Core final : public machine::Driver<Core> {
   Result<cache::State> wait(const std::stop_token& stop, std::optional<Instant> deadline,
                             Ready is_ready) {
     if (!executor().runs_here()) return forked_child_error();
-    std::stop_source end;
-    const std::stop_callback on_stop(stop, [&end] { end.request_stop(); });
-    const std::stop_callback on_shutdown(executor().shutdown_token(),
-                                         [&end] { end.request_stop(); });
+    const EitherStop end(stop, executor().shutdown_token());
     std::unique_lock lock(mutex_);
-    if (machine::wait_until(executor(), changed_, lock, end.get_token(), deadline,
+    if (machine::wait_until(executor(), changed_, lock, end.token(), deadline,
                             [&] { return is_ready(state_); })) {
       return state_;
     }
-    if (end.stop_requested()) return Error{Errc::cancelled, "the wait was cancelled"};
+    if (end.token().stop_requested()) return Error{Errc::cancelled, "the wait was cancelled"};
     return machine::explain_early_timeout<cache::State>(
         executor(), deadline, Error{Errc::timed_out, "no change in time"});
   }

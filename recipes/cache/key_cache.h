@@ -97,9 +97,10 @@ class KeyCache {
   void async_next(KeyView seen, AsyncOptions options, Handler<KeyView> done) const;
 
   // Blocks until the cache shows every write that the cluster had acknowledged before this call,
-  // and returns the newest view. Later views show those writes too. It reads from the cluster once
-  // or twice, and calls that wait at the same time share these reads. During an outage it keeps
-  // trying. It fails as next() does, and also if the store refuses the cache's reads.
+  // and returns the newest view. Later views show those writes too. It sends one small read. If the
+  // store has changed since, it also lets the store scan the cached keys. Calls that wait at the
+  // same time share these reads. During an outage it keeps trying. It fails as next() does, and
+  // also if the store refuses the cache's reads.
   Result<KeyView> sync(const std::stop_token& stop = {},
                        std::optional<Instant> deadline = {}) const;
   void async_sync(AsyncOptions options, Handler<KeyView> done) const;

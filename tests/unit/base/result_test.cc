@@ -1,5 +1,7 @@
 #include "conclave/base/result.h"
 
+#include <concepts>
+#include <cstdint>
 #include <expected>
 #include <format>
 #include <memory>
@@ -7,6 +9,21 @@
 #include <string>
 
 #include <gtest/gtest.h>
+
+#include "conclave/base/retry.h"
+
+namespace program {
+enum class Color : std::uint8_t { red };
+inline std::string to_text(Color /*color*/) {
+  return "red";
+}
+}  // namespace program
+
+// A program's formatter for a whole family of types, which includes one of ours.
+template <std::same_as<conclave::RetryAdvice> Enum>
+struct std::formatter<Enum, char> : std::formatter<int> {
+  auto format(Enum /*value*/, auto& context) const { return formatter<int>::format(7, context); }
+};
 
 namespace conclave {
 namespace {
@@ -74,6 +91,10 @@ TEST(Result, AChainStopsAtItsFirstError) {
   EXPECT_EQ(*half(4).or_else([](const Error&) { return half(10); }), 2);
   EXPECT_EQ(half(3).transform_error(&Error::code).error(), Errc::invalid_argument);
   EXPECT_EQ(*half(4).transform_error(&Error::code), 2);
+  const auto status = [](const Error&) { return 123; };
+  EXPECT_EQ(half(3).transform_error(status).error(), 123);
+  EXPECT_EQ(*half(4).transform_error(status), 2);
+  EXPECT_EQ(*half(8).and_then([](int n) -> std::expected<int, Error> { return half(n); }), 2);
 }
 
 TEST(Result, AChainPassesThroughVoid) {
@@ -125,7 +146,8 @@ TEST(Printing, ErrorsAndEnumsWorkWithFormatAndStreams) {
   std::ostringstream out;
   out << Errc::would_block << ' ' << Errc::corrupt << ' ' << Errc{} << ' ' << static_cast<Errc>(99);
   EXPECT_EQ(out.str(), "would_block corrupt unnamed unnamed");
-  static_assert(!HasText<std::errc>, "other enums are left alone");
+  static_assert(!HasText<std::errc> && !HasText<program::Color>, "other types are left alone");
+  EXPECT_EQ(std::format("{}", RetryAdvice{}), "7");
 }
 
 }  // namespace
