@@ -1,16 +1,14 @@
 #include <chrono>
-#include <csignal>
 #include <string>
 #include <thread>
 #include <utility>
 #include <vector>
 
-#include <signal.h>
-
 #include "conclave/api_gateway/grpc.h"
 #include "conclave/api_gateway/http.h"
 #include "conclave/api_gateway/roles.h"
 #include "conclave/base/clock.h"
+#include "conclave/base/stop.h"
 #include "conclave/client/client.h"
 #include "conclave/play/lines.h"
 #include "conclave/play/report.h"
@@ -42,12 +40,7 @@ int give_up(const Error& error) {
 }  // namespace
 
 int run_backend(const std::string& name, const std::string& endpoints) {
-  // Blocks SIGTERM before any thread starts, so that only sigwait() receives it.
-  sigset_t asked_to_end;
-  sigemptyset(&asked_to_end);
-  sigaddset(&asked_to_end, SIGTERM);
-  ::pthread_sigmask(SIG_BLOCK, &asked_to_end, nullptr);
-
+  const std::stop_token stop = conclave::stop_on_signals();
   const Result<GrpcServer> grpc_server = GrpcServer::listen();
   if (!grpc_server) return give_up(grpc_server.error());
   Result<HttpServer> server = HttpServer::listen();
@@ -80,8 +73,7 @@ int run_backend(const std::string& name, const std::string& endpoints) {
   }
   play::report("serves", server->address(), grpc_server->address);
 
-  int signal = 0;
-  ::sigwait(&asked_to_end, &signal);
+  conclave::sleep_for(std::chrono::hours::max(), stop);
   play::report("drains");
   for (Registration& one : registrations) {
     static_cast<void>(one.set_status(InstanceStatus::draining));

@@ -1,10 +1,8 @@
 #include <atomic>
 #include <chrono>
-#include <csignal>
 #include <thread>
 
-#include <signal.h>
-
+#include "conclave/base/stop.h"
 #include "conclave/client/client.h"
 #include "conclave/election/election.h"
 #include "conclave/master_slave/report.h"
@@ -108,13 +106,7 @@ class Master {
 }  // namespace
 
 int run_master(const std::string& name, const std::string& endpoints, const std::string& resource) {
-  // Blocks the signal before any thread starts, so that all threads inherit the mask and only
-  // sigwait() below receives it.
-  sigset_t leave;
-  sigemptyset(&leave);
-  sigaddset(&leave, SIGTERM);
-  pthread_sigmask(SIG_BLOCK, &leave, nullptr);
-
+  const std::stop_token stop = conclave::stop_on_signals();
   Result<LineServer> heartbeats = LineServer::listen();
   Result<Client> client = Client::connect({.endpoints = play::split(endpoints, ',')});
   if (!heartbeats || !client) {
@@ -123,13 +115,7 @@ int run_master(const std::string& name, const std::string& endpoints, const std:
   }
   report("listens", heartbeats->address());
 
-  std::stop_source stop;
-  std::jthread waits_for_signal([&leave, &stop] {
-    int signal = 0;
-    sigwait(&leave, &signal);
-    stop.request_stop();
-  });
-  Master(name, *client, *heartbeats, resource).run(stop.get_token());
+  Master(name, *client, *heartbeats, resource).run(stop);
   return 0;
 }
 
