@@ -462,11 +462,11 @@ void RolloutProcess::check_spared_instance(bool is_done) {
   // An instance that was down before the upgrade is not awaited, although others may be.
   const bool is_awaited =
       std::ranges::contains(host().run().awaited, registry::override_key(kSparedService, id()));
-  if (host().run().awaited.empty()) {
+  if (!is_awaited) {
     if (!is_done && !is_down && host().run().starts == 1 && instance->version == 1) {
       simulation_.fail(id() + " will not wait for an instance that it has not drained");
     }
-  } else if (is_done && is_awaited) {
+  } else if (is_done) {
     simulation_.count("awaited without a drain");
     if (is_down || computer_.unnoticed_crashes > 0) {
       simulation_.fail(id() + " is done although its instance has crashed");
