@@ -590,7 +590,7 @@ class Contender[H: Hold]:
                 self._blocks.remove(block)
                 return block
 
-    def _for_call(self, args: tuple[object, ...], kwargs: Mapping[str, object]) -> Self:
+    def _for_call(self, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Self:
         return self
 
     def __call__[Function: Callable[..., Any]](self, function: Function) -> Function:
@@ -599,12 +599,12 @@ class Contender[H: Hold]:
 
         @functools.wraps(function)
         def guarded(*args: Any, **kwargs: Any) -> Any:
-            with self._for_call(args, kwargs):
+            with self._for_call(function, *args, **kwargs):
                 return finished(function(*args, **kwargs))
 
         @functools.wraps(function)
         async def guarded_async(*args: Any, **kwargs: Any) -> Any:
-            async with self._for_call(args, kwargs):
+            async with self._for_call(function, *args, **kwargs):
                 return finished(await function(*args, **kwargs))
 
         return cast(Function, guarded_async if inspect.iscoroutinefunction(function) else guarded)

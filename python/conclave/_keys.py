@@ -125,7 +125,10 @@ class Transactions:
         return value_of(await self._ask_async({"op": "get", "key": key}))
 
     async def put_async(self, key: str, value: str | bytes, *, ttl: float | None = None) -> None:
-        """Writes the key. With `ttl`, it expires after so many seconds, or up to 1% later."""
+        """Writes the key. With `ttl`, it expires after so many seconds.
+
+        That may be late by 1% and a second or two, because the store rounds and checks leases.
+        """
         expiry = {} if ttl is None else {"ttl_ms": milliseconds("ttl", ttl)}
         await self._ask_async({"op": "put", "key": key, "value": encoded(value), **expiry})
 

@@ -1,9 +1,10 @@
 import copy
 import os
 import weakref
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from contextvars import ContextVar
-from typing import Self
+from typing import Any, Self
+lazy import inspect
 
 from ._child import Message, Ticket
 from ._errors import InvalidArgument
@@ -30,8 +31,13 @@ class Lock(Contender[HeldLock]):
             self._queues = frozenset(f"the lock {each}" for each in names)
         return self
 
-    def _for_call(self, args: tuple[object, ...], kwargs: Mapping[str, object]) -> Self:
-        return copy.copy(self)._named(self._naming(*args, **kwargs)) if self._naming else self
+    def _for_call(self, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Self:
+        if not self._naming:
+            return self
+        # The name must not depend on how a call passes its arguments, or on whether it omits some.
+        call = inspect.signature(function).bind(*args, **kwargs)
+        call.apply_defaults()
+        return copy.copy(self)._named(self._naming(*call.args, **call.kwargs))
 
     def _labelled_request(self) -> Message:
         if self._naming:

@@ -146,6 +146,7 @@ class Locks(PythonRig):
         self.assertEqual(by_customer(held)(7), ["customer/7"])
         self.assertEqual(asyncio.run(by_customer(held_async)(customer=8)), ["customer/8"])
         self.assertEqual(self.c.lock_all(lambda *names: names)(held)("b", "a"), ["a", "b"])
+        self.assertEqual(by_customer(lambda customer=9: held())(), ["customer/9"])
         self.assertRaisesRegex(conclave.InvalidArgument, "only a decorator", by_customer.acquire)
 
     def test_a_blocking_wait_for_a_task_of_the_same_loop_is_an_error(self) -> None:
