@@ -28,8 +28,8 @@ class RegistrationCore final : public machine::Driver<RegistrationCore> {
  public:
   RegistrationCore(Store& store, Instance instance, std::uint64_t nonce, OtherForms forms);
 
-  // `done` is called once, when the instance is withdrawn for good. `siblings` is how many instances
-  // of the service this registry has.
+  // `done` is called once, when the instance is withdrawn for good. `siblings` is how many
+  // instances of the service this registry has.
   void start(LeaseId lease, std::int64_t siblings, std::function<void()> done);
   void on_lease(LeaseId lease, std::optional<Error> problem = {});
   void set(Instance instance, std::uint64_t change);
