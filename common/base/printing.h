@@ -17,7 +17,7 @@
 //   std::cout << std::format("{} with fence {}\n", session.state(), lock.fence());
 namespace conclave {
 
-// is_conclave_type() is declared after the concept, so that only the types of this namespace find it.
+// is_conclave_type() is declared after the concept, so that only types of this namespace find it.
 template <class T>
 concept HasText = requires(const T& value) {
   is_conclave_type(value);

@@ -37,7 +37,7 @@ class TxnSteps {
   }
   // The same for a temporary, so that the compiler warns of a chain that lacks its commit().
   template <class Conditions = Compare>
-  [[nodiscard]] Self&& when(Conditions conditions) && CONCLAVE_LIFETIME_BOUND {
+      [[nodiscard]] Self&& when(Conditions conditions) && CONCLAVE_LIFETIME_BOUND {
     return std::move(when(std::move(conditions)));
   }
   [[nodiscard]] Self&& then(Op op) && CONCLAVE_LIFETIME_BOUND {
