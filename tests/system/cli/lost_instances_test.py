@@ -57,6 +57,30 @@ class OnConclaved(Rig):
         self.do("override", "web", "c", "--clear")
         self.assertEqual(self.losses(), "")
 
+    def test_clearing_a_host_forgets_its_lost_instances_and_no_others(self) -> None:
+        a, b, _ = (self.register(name) for name in "abc")
+        other = self.conclave("register", "web", "192.0.2.1:80", "--id", "d", "--check", "true", "--ttl", "2s")
+        self.until("the records", lambda: self.records() == ["4"] * 4)
+        for process in (a, b, other):
+            process.kill()
+        self.until("their end", lambda: self.output("get", "--prefix", "+svc/", "--keys-only").count("/instance") == 1)
+        self.assertIn("has lost a on", self.losses())
+        self.assertEqual(self.output("override", "--host", socket.gethostname(), "--clear"), "web a\nweb b\n")
+        self.assertEqual(len(self.records()), 2)
+        self.assertEqual(self.conclave("override", "--host", socket.gethostname(), "--clear").wait(), 1)
+        self.assertEqual(self.output("override", "--host", "192.0.2.1", "--clear"), "web d\n")
+        self.assertEqual(self.losses(), "")
+
+    def test_an_override_with_a_host_for_an_id_names_the_id(self) -> None:
+        self.register("a")
+        self.until("the record", lambda: self.records() == ["1"])
+        for service, word, is_host in (("web", socket.gethostname(), True), ("web", "127.0.0.1", True),
+                                       ("web", "b", False), ("api", "127.0.0.1", False)):
+            self.do("override", service, word, "--status", "down")
+            _, notice, rest = self.recent().rpartition(f"{service} has no instance {word} now")
+            self.assertTrue(notice, rest)
+            self.assertEqual(f"has the instance a; use that id, or --host {word}" in rest, is_host, rest)
+
     def test_a_clean_end_leaves_nothing(self) -> None:
         stopped = self.register("stopped")
         exiting = self.register("exiting", "--", "sh", "-c", "until [ -e end ]; do sleep 0.05; done; exit 3")

@@ -175,6 +175,16 @@ class Command(ConsoleRig):
         self.until("the drain", lambda: self.page("service&name=web")["page"]["counts"] == {"draining": 74})
         self.assertEqual((act("clear_host", "large", 70), len(overrides())), (200, 4))
 
+    def test_restoring_a_host_forgets_its_lost_instance(self) -> None:
+        lost = self.conclave("register", "web", "192.0.2.1:80", "--check", "true", "--ttl", "2s")
+        self.until("the record", lambda: "size=1" in self.output("get", "--prefix", "+svc/"))
+        lost.kill()
+        self.until("the loss", lambda: "/instance" not in self.output("get", "--prefix", "+svc/", "--keys-only"))
+        self.start_console()
+        seen = self.page("host&name=192.0.2.1")["page"]["seen"]
+        self.assertEqual(ask(self.console_port, "/api/act", {"kind": "clear_host", "name": "192.0.2.1", "seen": seen})[0], 200)
+        self.assertEqual(self.output("get", "--prefix", "+svc/"), "")
+
     def test_a_name_does_not_become_a_flag_of_the_command(self) -> None:
         self.put_all({"+svc/web/--help/instance": fields(address="10.0.0.1:80")})
         self.start_console()

@@ -13,6 +13,7 @@
 #include "conclave/registry/entries.h"
 #include "conclave/registry/registry.h"
 #include "conclave/registry/summary.h"
+#include "conclave/session/optional_right.h"
 
 namespace conclave::cli {
 namespace {
@@ -101,7 +102,13 @@ int run_override(const Arguments& arguments) {
   }
   const Result<bool> done = Registry::decide(*client, service, id, *decided);
   if (!done) return fail(done.error());
-  if (!*done) say(formatted("{} has no instance {} now; this counts once it has", service, id));
+  if (*done) return 0;
+  say(formatted("{} has no instance {} now; this counts once it has", service, id));
+  const session::ScopedOptionalRight optional;  // The user need not be allowed to read the hosts.
+  for (const InstanceName& one : console::find_target(*client, id).value_or({}).instances) {
+    if (one.service != service || one.id == id) continue;
+    say(formatted("the host {0} has the instance {1}; use that id, or --host {0}", id, one.id));
+  }
   return 0;
 }
 

@@ -13,6 +13,20 @@
 #include "conclave/store/reads.h"
 
 namespace conclave::console {
+namespace {
+
+// Deletes the presence record of an instance that is not registered. False: it has no such record.
+// The console can plan only writes with one compare. An instance that returns writes a new record.
+Result<bool> forget_if_vanished(Store& store, const InstanceName& name) {
+  const auto live = session::read(store, {.key = registry::instance_key(name.service, name.id)});
+  if (!live || !live->kvs.empty()) return live ? Result<bool>(false) : live.error();
+  const std::string key = registry::presence_key(name.service, name.id);
+  const auto record = session::read(store, {.key = key});
+  if (!record || record->kvs.empty()) return record ? Result<bool>(false) : record.error();
+  return session::commit(store, {{exists(key)}, {Delete{key}}}).transform(&TxnResult::succeeded);
+}
+
+}  // namespace
 
 Result<HostTarget> find_target(Store& store, const std::string& host) {
   const Result<std::string> wanted = registry::checked_host(host);
@@ -39,6 +53,12 @@ Result<std::vector<InstanceName>> override_host(Store& store, const HostTarget& 
   const auto& [host, instances] = target;
   auto names = decided ? decide_host(store, host, *decided, instances)
                        : undecide_host(store, host, instances);
+  for (const InstanceName& name : instances) {
+    if (decided || !names) break;
+    const Result<bool> forgotten = forget_if_vanished(store, name);
+    if (!forgotten) return forgotten.error();
+    if (*forgotten && !std::ranges::contains(*names, name)) names->push_back(name);
+  }
   if (!names || !names->empty() || !check_no_leader(store, target)) return names;
   return Error{Errc::not_found,
                decided ? "no instance has an address at " + host
