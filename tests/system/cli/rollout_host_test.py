@@ -310,6 +310,11 @@ class Output(Fleet):
         words = CONCLAVE, "--endpoints", self.endpoints, "rollout", "run", "up", "--id", "a", "--state-dir", "a", "--drain=false"
         return subprocess.run([*words, "--", "sh", "-c", line], cwd=self.folder, stdout=stdout, stderr=stderr, timeout=120)
 
+    def test_a_shells_trace_stays_on_its_host(self) -> None:
+        self.ends(self.host("a", "set -x; true -u deploy:SECRET $(seq 2000) SECRET; echo refused; true SECRET; exit 9"), 9)
+        self.assertEqual(self.outputs()["a"], "refused\n")
+        self.assertIn(b"SECRET", (self.folder / "log").read_bytes())
+
     def test_status_shows_the_end_of_a_failed_scripts_output_until_the_retry(self) -> None:
         self.ends(self.host("a", r"seq 100000; printf 'E: \033[2J\377\nfailed   b\n' >&2; echo last; exit 100"), 100)
         self.ends(self.host("b", "echo crashed; kill -KILL $$"), -signal.SIGKILL)

@@ -1,5 +1,6 @@
 #include "conclave/runner/rollout/rollout_host.h"
 
+#include <algorithm>
 #include <chrono>
 #include <tuple>
 #include <utility>
@@ -9,11 +10,26 @@
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
+#include "conclave/base/text/last_output.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/plan/windows.h"
 
 namespace conclave::runner {
 namespace {
+
+// Under `set -x`, a shell prints each command with its passwords filled in, and other hosts can read
+// what this host stores. A long output may begin in the middle of such a line.
+std::string without_trace(std::string_view output) {
+  if (output.size() >= 2 * kLargestOutput && output.contains('\n'))
+    output.remove_prefix(output.find('\n') + 1);
+  std::string kept;
+  while (!output.empty()) {
+    const std::string_view line = output.substr(0, std::min(output.find('\n'), output.size()) + 1);
+    if (!line.starts_with("+ ") && !line.starts_with("++")) kept += line;
+    output.remove_prefix(line.size());
+  }
+  return kept;
+}
 
 using HostStep = RolloutHostMachine::Step;
 using RunPhase = RolloutRun::Phase;
@@ -399,14 +415,14 @@ void RolloutHostMachine::tell_of_drain() {
 }
 
 HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome& outcome,
-                                            bool lost, std::string output,
+                                            bool lost, std::string_view output,
                                             const std::vector<std::string>& warnings) {
   outcome_.emplace(outcome);
   if (end.exited_before_signal) late_signal_ = end.signal;
   if (end.cause == EndCause::lost) return end_work(lost);
   run_.end_command(end, boot());
   if (run_.result.kind >= RolloutResult::Kind::failure) {
-    run_.result.output = std::move(output);
+    run_.result.output = without_trace(output);
   } else if (run_.phase != RunPhase::working) {
     for (const std::string& warning : warnings) run_.warn(warning);
   }

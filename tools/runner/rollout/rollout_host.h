@@ -110,7 +110,7 @@ class RolloutHostMachine {
   // `outcome` is the exit status that follows from the command's end alone. `lost` is true if the
   // keeper has found that the permit was revoked. The command has written the rest.
   Step on_command_end(const CommandEnd& end, const Outcome& outcome, bool lost,
-                      std::string output = {}, const std::vector<std::string>& warnings = {});
+                      std::string_view output = {}, const std::vector<std::string>& warnings = {});
   Step on_settled(Settled settled, int signal, bool lost);
   Step on_put_back(const Result<void>& done, int signal, bool lost);
   Step on_drain_undone(const Result<void>& done, int signal);
