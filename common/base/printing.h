@@ -72,6 +72,7 @@ std::basic_ostream<char, Traits>& operator<<(std::basic_ostream<char, Traits>& o
 
 // `Char` is a parameter, so that a program's formatter for all enums is more specialized than this.
 template <conclave::HasText T, std::same_as<char> Char>
+// NOLINTNEXTLINE(bugprone-std-namespace-modification): the concept admits only our own types
 struct std::formatter<T, Char> : std::formatter<std::string_view, char> {
   auto format(const T& value, auto& context) const {
     return std::formatter<std::string_view, char>::format(to_text(value), context);

@@ -18,8 +18,8 @@ namespace conclave {
 // Runs the machine on the executor, and lets any thread read its state.
 class KeyCache::Core final : public machine::Driver<Core> {
  public:
-  Core(Store& store, machine::FollowOptions options, bool in_background)
-      : Driver(store), machine_(std::move(options)), in_background_(in_background) {}
+  Core(Store& store, const machine::FollowOptions& options, bool in_background)
+      : Driver(store), machine_(options), in_background_(in_background) {}
 
   Instant opened_at() const { return opened_at_; }
   bool is_news(const cache::State& state, const KeyView& seen) const {
@@ -47,8 +47,8 @@ class KeyCache::Core final : public machine::Driver<Core> {
     machine::ChangeWait wait{.stop = std::move(options.stop), .deadline = options.deadline};
     // The core keeps the wait, so a plain pointer to it is enough.
     wait.attempt = [this, outcome = std::move(outcome), done] {
-      std::optional<Result<KeyView>> result = outcome(state());
-      if (result) done(*std::move(result));
+      const std::optional<Result<KeyView>> result = outcome(state());
+      if (result) done(*result);
       return result.has_value();
     };
     wait.fail = std::move(done);
@@ -109,7 +109,7 @@ Result<KeyCache> KeyCache::open(Store& store, const KeyCacheOptions& options,
   if (options.prefix) follow = machine::FollowOptions::of_prefix(options.key);
   follow.page_size = cache::kPageKeysMax;
   follow.retries_refusals = true;
-  KeyCache opened(std::make_shared<Core>(store, std::move(follow), options.in_background));
+  KeyCache opened(std::make_shared<Core>(store, follow, options.in_background));
   executor.post([core = opened.core_] { core->start(); });
   if (options.in_background) return opened;
 

@@ -65,14 +65,15 @@ void Acquirable<Handle>::async_acquire(AsyncOptions options, Handler<Handle> don
 }
 
 template <class Handle>
-Result<Handle> Acquirable<Handle>::try_acquire_until(Instant deadline, std::stop_token stop) {
+Result<Handle> Acquirable<Handle>::try_acquire_until(Instant deadline,
+                                                     const std::stop_token& stop) {
   if (deadline <= session_->executor().now()) return try_acquire();
-  return acquire({.stop = std::move(stop), .deadline = deadline});
+  return acquire({.stop = stop, .deadline = deadline});
 }
 
 template <class Handle>
-Result<Handle> Acquirable<Handle>::try_acquire_for(Timeout timeout, std::stop_token stop) {
-  return try_acquire_until(timeout.deadline_from(session_->executor().now()), std::move(stop));
+Result<Handle> Acquirable<Handle>::try_acquire_for(Timeout timeout, const std::stop_token& stop) {
+  return try_acquire_until(timeout.deadline_from(session_->executor().now()), stop);
 }
 
 // A thread has to unlock a plain Mutex before it locks it again, even if it has lost the lock.

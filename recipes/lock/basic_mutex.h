@@ -57,8 +57,8 @@ class Acquirable {
   // holder or a waiter. Costs one round trip, and waits up to 5 s for the response.
   Result<Handle> try_acquire() { return take(nullptr); }
   // Like acquire() with a deadline. If the deadline has already passed, it acts as try_acquire().
-  Result<Handle> try_acquire_until(Instant deadline, std::stop_token stop = {});
-  Result<Handle> try_acquire_for(Timeout timeout, std::stop_token stop = {});
+  Result<Handle> try_acquire_until(Instant deadline, const std::stop_token& stop = {});
+  Result<Handle> try_acquire_for(Timeout timeout, const std::stop_token& stop = {});
 
  protected:
   std::shared_ptr<session::SessionSource> session_;
@@ -107,7 +107,7 @@ class Lockable : public Acquirable<Handle> {
 
   // Keeps the lock until this thread calls unlock(). Returns and throws as try_lock() does.
   bool hold(Result<Handle> lock);
-  Handle& held();
+  Handle& held() CONCLAVE_LIFETIME_BOUND;
 
  private:
   bool must_unlock_first() const;

@@ -36,6 +36,7 @@ class RecursiveMutex : public locks::Lockable<Lock> {
   }
 
   // A handler has no thread that could own the lock.
+  // NOLINTNEXTLINE(bugprone-derived-method-shadowing-base-method): to take it away
   void async_acquire(AsyncOptions options, Handler<Lock> done) = delete;
 };
 

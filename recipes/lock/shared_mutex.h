@@ -119,7 +119,7 @@ class SharedMutex : public locks::Lockable<ReadWriteLock> {
   // Returns the handle of the lock that this thread took with lock(), lock_shared() or a try_lock
   // call. Use it for fence(), txn() or downgrade(). Either unlock method releases the lock, even
   // after a downgrade. Aborts the process if this thread holds no such lock.
-  ReadWriteLock& held() CONCLAVE_LIFETIME_BOUND { return Lockable::held(); }
+  using Lockable::held;
 
  private:
   locks::Acquirable<ReadWriteLock> readers_;

@@ -139,6 +139,7 @@ class PresenceMachine {
   // Its requests get no second attempt: whoever counts next sends them again.
   void count_and_tidy(Instant now, const std::vector<KeyValue>& kvs) {
     std::vector<const KeyValue*> keys;
+    keys.reserve(kvs.size());
     for (const KeyValue& kv : kvs) keys.push_back(&kv);
     const Census census(keys, cluster_id_);
     const Instant deadline = now + machine::kRequestTimeout;

@@ -57,7 +57,8 @@ Result<std::string> with_own_host(const std::string& address,
     // A temporary IPv6 address would be gone within days.
     const int stable = IPV6_PREFER_SRC_PUBLIC;
     ::setsockopt(probe.get(), IPPROTO_IPV6, IPV6_ADDR_PREFERENCES, &stable, sizeof(stable));
-    const bool has_route = ::connect(probe.get(), target.get(), target.size) == 0;
+    const bool has_route =
+        probe.get() >= 0 && ::connect(probe.get(), target.get(), target.size) == 0;
     const std::string own = SocketAddress::of_socket(probe.get()).ip();
     if (!has_route) error = {Errc::unavailable, "no route leads to " + target.ip()};
     if (has_route && !is_loopback(own)) return Url{"", own, *port}.address();

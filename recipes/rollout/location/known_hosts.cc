@@ -254,6 +254,7 @@ Result<const KnownHost*> find_host(const std::vector<KnownHost>& hosts, const st
   if (found.size() == 1) return found.front();
   if (found.empty()) return Error{Errc::not_found, "no host is known as " + printable(text)};
   std::vector<std::string> meanings;
+  meanings.reserve(found.size());
   for (const KnownHost* host : found)
     meanings.push_back(host->name + (host->aliases.empty() ? "" : " (" + host->aliases[0] + ")"));
   if (found.size() > 3)

@@ -229,6 +229,7 @@ TEST(PresenceSimulation, TheCostOfALargeServiceIsLinear) {
   int sessions_lost = 0;
   std::vector<std::unique_ptr<PresentProcess>> processes;
   constexpr int kInstances = 400;
+  processes.reserve(kInstances);
   for (int i = 0; i < kInstances; ++i) {
     processes.push_back(
         std::make_unique<PresentProcess>(simulation.server, sessions_lost, std::to_string(i)));

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "conclave/base/text/format.h"
 #include "conclave/registry/entries.h"
 
 namespace conclave::sim {
@@ -117,7 +118,7 @@ void FrailFleet::check_admission(const std::string& id) {
   for (const std::string& other : candidates_) {
     if (other == late_host_ && !is_done(other)) simulation_.count("did not wait for a late host");
     if (other != late_host_ && !is_done(other) && !known.holders.contains(other))
-      simulation_.fail("the leader " + id + " goes before " + other + ", which is waiting");
+      simulation_.fail(formatted("the leader {} goes before {}, which is waiting", id, other));
   }
 }
 

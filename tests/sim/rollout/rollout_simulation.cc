@@ -209,13 +209,14 @@ class RolloutSimulation final : public Simulation {
   // The plan begins with a pause, so that all hosts are waiting.
   void start_frail_day() {
     std::vector<std::string> hosts;
+    hosts.reserve(static_cast<std::size_t>(fleet_));
     for (std::int64_t i = 0; i < fleet_; ++i) hosts.push_back(host(i));
-    frail_.emplace(*this, checker_, hosts);
-    setting_.extend_survey = std::bind_front(&FrailFleet::add_to, &*frail_);
+    FrailFleet& frail = frail_.emplace(*this, checker_, hosts);
+    setting_.extend_survey = std::bind_front(&FrailFleet::add_to, &frail);
     RolloutPlan plan{.version = "1", .fleet = fleet_, .limit = {1 + draw(3)}};
     if (world.chance(1, 3)) plan.zone_limit = Share{1};
-    const std::string canary = world.chance(2, 3) ? frail_->sound_host() : any_of(hosts);
-    if (canary != frail_->late_host() && world.chance(2, 3)) plan.canaries = {canary};
+    const std::string canary = world.chance(2, 3) ? frail.sound_host() : any_of(hosts);
+    if (canary != frail.late_host() && world.chance(2, 3)) plan.canaries = {canary};
     if (world.chance(1, 2)) plan.waves = {{1 + draw(2)}, {100, true}};
     if (!plan.waves.empty() && world.chance(1, 2)) plan.soak = 7s;
     plan.recheck = !plan.waves.empty() && world.chance(1, 2);
@@ -223,7 +224,7 @@ class RolloutSimulation final : public Simulation {
     order({.kind = Order::start, .plan = plan});
     order({.kind = Order::pause});
     for (RolloutComputer& computer : computers_) {
-      if (computer.options.request.id != frail_->late_host()) boot(computer);
+      if (computer.options.request.id != frail.late_host()) boot(computer);
     }
   }
 

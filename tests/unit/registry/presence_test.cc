@@ -28,6 +28,7 @@ class CensusOfKeys : public ::testing::Test {
   }
   std::string lost(std::uint64_t cluster = kCluster) const {
     std::vector<const KeyValue*> all;
+    all.reserve(keys_.size());
     for (const auto& [key, kv] : keys_) all.push_back(&kv);
     std::string text;
     for (const LostInstance& one : Census(all, cluster).lost())

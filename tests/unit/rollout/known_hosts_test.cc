@@ -133,7 +133,8 @@ TEST(KnownHosts, AnyMixOfRecordsInAnyOrderGivesTheTrueHosts) {
       const std::vector<KeyValue> all{
           stored("+elect/db/c/" + name, formatted("host={} label=10.9.9.9:1 {}", name, print)),
           instance_at(formatted("10.0.0.{}:80", n), print + " own_address=1"),
-          instance_at(formatted("172.17.0.1:{}", n), print + " own_address=1 host_name=" + name),
+          instance_at(formatted("172.17.0.1:{}", n),
+                      formatted("{} own_address=1 host_name={}", print, name)),
           stored("+elect/old/m/" + name, formatted("host={} label=x {}0", name, print), 0),
           result_of(formatted("id{}", n), name)};
       for (const KeyValue& kv : all) {
@@ -156,7 +157,7 @@ TEST(KnownHosts, AnyKeyAndValueGiveHostsThatTheirNamesFind) {
   const Texts parts{"", "a", ".", "/", "instance", "c", "m", "r", "s/h", "y", "g", "%2", "\xff"};
   const Texts names{"address", "host", "label", "id", "machine", "fingerprint", "own_address"};
   const Texts values{"", ".", "a", "a:1", ".:1", "/", "a/1", "::1", "-0-0123456789abcdef", "\t"};
-  std::mt19937 random(1);
+  std::mt19937 random(1);  // NOLINT(bugprone-random-generator-seed): a failure must repeat
   const auto any = [&random](const Texts& texts) { return texts[random() % texts.size()]; };
   for (int round = 0; round < 2000; ++round) {
     std::vector<KeyValue> kvs(10);

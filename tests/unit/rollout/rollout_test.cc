@@ -10,6 +10,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/host_identity.h"
+#include "conclave/base/text/format.h"
 #include "conclave/rollout/orders/plan_change.h"
 #include "conclave/rollout/plan/time_zones.h"
 #include "conclave/rollout/plan/windows.h"
@@ -446,11 +447,10 @@ TEST_F(RolloutTest, TheStatusNamesTheHostsThatNoObstacleConcerns) {
 TEST_F(RolloutTest, AnOrderTakesAnyNameOfAKnownHostAndNoOther) {
   start({.version = "1", .fleet = 2});
   for (const std::string number : {"1", "2"}) {
-    const RolloutRequest request{
-        .id = "db-" + number + ".lan",
-        .machine = "db-" + number + "-9a3f01c" + number + "-0123456789abcdef",
-        .drain_host = "10.0.0." + number,
-        .drain_aliases = {"172.17.0.1"}};
+    const RolloutRequest request{.id = "db-" + number + ".lan",
+                                 .machine = formatted("db-{0}-9a3f01c{0}-0123456789abcdef", number),
+                                 .drain_host = "10.0.0." + number,
+                                 .drain_aliases = {"172.17.0.1"}};
     rollout.finish(rollout.try_acquire(request).value().permit.value(), {}).value();
   }
   start({.version = "2", .fleet = 2});

@@ -144,6 +144,7 @@ TEST(Probe, AServerDoesNotSeeACheckOfItsPort) {
 TEST(Probe, DoesNotTakeItsOwnSocketForAServer) {
   const UniqueFd taken(::socket(AF_INET, SOCK_STREAM, 0));
   const SocketAddress nobody = resolve_host("127.0.0.1", test::free_port()).value().front();
+  ASSERT_GE(taken.get(), 0);
   ASSERT_NE(::connect(taken.get(), nobody.get(), nobody.size), 0);
   const std::uint16_t port = SocketAddress::of_socket(taken.get()).port();
   const Probe probe = Probe::make({.host = "127.0.0.1", .port = port}).value();

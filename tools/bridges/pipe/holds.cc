@@ -633,7 +633,7 @@ void Holds::use_hold(const Call& call, Hold& hold, std::function<Result<Json>(Ki
 }
 
 template <class End>
-bool Holds::end_if_run(const Call& call, RequestId id, End end) {
+bool Holds::end_if_run(const Call& call, RequestId id, const End& end) {
   const bool is_job = std::holds_alternative<HeldRun>(*held_.at(id).handle);
   if (!is_job && held_.at(id).run_keys.empty()) return false;
   Hold hold = std::move(held_.extract(id).mapped());

@@ -123,7 +123,7 @@ class Holds {
   void use_hold(const Call& call, Hold& hold, std::function<Result<Json>(Kind&)> work);
   // If hold `id` is a run, of a job or under a permit, gives it up to `end` as use_hold() does.
   template <class End>
-  bool end_if_run(const Call& call, RequestId id, End end);
+  bool end_if_run(const Call& call, RequestId id, const End& end);
 
   Calls& calls_;
   std::shared_ptr<Session> session_;

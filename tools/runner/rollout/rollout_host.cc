@@ -17,8 +17,8 @@
 namespace conclave::runner {
 namespace {
 
-// Under `set -x`, a shell prints each command with its passwords filled in, and other hosts can read
-// what this host stores. A long output may begin in the middle of such a line.
+// Under `set -x`, a shell prints each command with its passwords filled in, and other hosts can
+// read what this host stores. A long output may begin in the middle of such a line.
 std::string without_trace(std::string_view output) {
   if (output.size() >= 2 * kLargestOutput && output.contains('\n'))
     output.remove_prefix(output.find('\n') + 1);
