@@ -13,20 +13,6 @@
 #include "conclave/store/reads.h"
 
 namespace conclave::console {
-namespace {
-
-// Deletes the presence record of an instance that is not registered. False: it has no such record.
-// The console can plan only writes with one compare. An instance that returns writes a new record.
-Result<bool> forget_if_vanished(Store& store, const InstanceName& name) {
-  const auto live = session::read(store, {.key = registry::instance_key(name.service, name.id)});
-  if (!live || !live->kvs.empty()) return live ? Result<bool>(false) : live.error();
-  const std::string key = registry::presence_key(name.service, name.id);
-  const auto record = session::read(store, {.key = key});
-  if (!record || record->kvs.empty()) return record ? Result<bool>(false) : record.error();
-  return session::commit(store, {{exists(key)}, {Delete{key}}}).transform(&TxnResult::succeeded);
-}
-
-}  // namespace
 
 Result<HostTarget> find_target(Store& store, const std::string& host) {
   const Result<std::string> wanted = registry::checked_host(host);
@@ -53,11 +39,18 @@ Result<std::vector<InstanceName>> override_host(Store& store, const HostTarget& 
   const auto& [host, instances] = target;
   auto names = decided ? decide_host(store, host, *decided, instances)
                        : undecide_host(store, host, instances);
+  // Clearing also forgets the instances that have vanished. The console can plan only writes with
+  // one compare, which is enough here: an instance that returns meanwhile writes its record again.
   for (const InstanceName& name : instances) {
     if (decided || !names) break;
-    const Result<bool> forgotten = forget_if_vanished(store, name);
+    const std::string key = registry::presence_key(name.service, name.id);
+    const auto live = session::read(store, {.key = registry::instance_key(name.service, name.id)});
+    const auto record = live ? session::read(store, {.key = key}) : live.error();
+    if (!record) return record.error();
+    if (!live->kvs.empty() || record->kvs.empty()) continue;
+    const auto forgotten = session::commit(store, {{exists(key)}, {Delete{key}}});
     if (!forgotten) return forgotten.error();
-    if (*forgotten && !std::ranges::contains(*names, name)) names->push_back(name);
+    if (!std::ranges::contains(*names, name)) names->push_back(name);
   }
   if (!names || !names->empty() || !check_no_leader(store, target)) return names;
   return Error{Errc::not_found,
