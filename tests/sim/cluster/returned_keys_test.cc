@@ -229,7 +229,8 @@ class Emergency {
     }
   }
 
-  // Without the keys that say that a worker runs, or that time a queue's generation.
+  // Without the keys that say that a worker runs, or that time a queue's generation. An instance's
+  // presence record is not the session's either: it has a lease of its own.
   std::set<std::string> leased_keys(const std::string& word, raft::NodeId member = 0) {
     etcdserverpb::RangeRequest all;
     all.set_key(std::string(1, '\0'));
@@ -238,6 +239,7 @@ class Emergency {
     std::set<std::string> keys;
     for (const auto& kv : found->kvs()) {
       if (kv.key().ends_with("-worker") || kv.key().ends_with("/timer")) continue;
+      if (kv.key().contains("/+seen:")) continue;
       if (word == "gone" && kv.key().starts_with("kept-note/")) continue;
       if (kv.lease() != 0 && kv.key().find(word) != std::string::npos) keys.insert(kv.key());
     }
