@@ -155,7 +155,9 @@ http::Response task_error_answer(Viewer& viewer, const std::string& name, const 
     if (auto may = check_browsable(viewer, key, stop); !may) return error_answer(may.error());
   }
   const auto task = id.empty() ? TaskDetails() : TaskQueue(viewer.client, name).details(id);
-  if (!task && task.error().code != Errc::not_found) return error_answer(task.error());
+  // The list must still be shown after the chosen task has been retried and has finished.
+  if (!task && (limit == 0 || task.error().code != Errc::not_found))
+    return error_answer(task.error());
   const auto queue = limit > 0 ? read_task_queue(viewer.client, name, limit) : TaskQueueRecord();
   if (!queue) return error_answer(queue.error());
   return answer_of(200, {{"reason", task ? page_text(task->info.reason) : ""},
