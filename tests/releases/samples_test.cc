@@ -150,6 +150,12 @@ class Samples : public ::testing::TestWithParam<std::tuple<std::string, std::str
         recorded["paused"] = true;
         recorded.erase("obstacles");
         recorded.erase("also_admissible");
+        // What a host was doing at the time of the snapshot is no longer known to be true.
+        for (json& host : recorded["hosts"]) {
+          if (host.value("activity", "").empty() || !host.value("holds_permit", false)) continue;
+          host["activity"] = "restored";
+          host["note"] = "no word since a restore";
+        }
       }
       json now = json::parse(ended.output);
       if (line == "lease list") {
