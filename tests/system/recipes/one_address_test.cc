@@ -201,8 +201,9 @@ TEST_F(OneAddressTest, NoSessionIsLostWhileAMajorityIsHealthy) {
   ASSERT_TRUE(cluster_.wait_until_ready(60s)) << cluster_.recent_output();
   Service service(balancer_.endpoint(), log_);
   ASSERT_TRUE(service.registration.wait());
+  // The instance's presence record is written a moment later.
+  ASSERT_TRUE(wait_until([&] { return births_of_leased_keys().size() == 5; }));
   const std::vector<std::int64_t> births = births_of_leased_keys();
-  ASSERT_GE(births.size(), 4U);
 
   const std::vector<std::pair<Fault, bool>> faults{{Fault::kill, true},
                                                    {Fault::freeze, false},
