@@ -14,7 +14,7 @@
 // Errors, fences and all of Conclave's enums work with std::format and with streams. If your
 // program has its own formatter or operator<< for one of these types, yours is used.
 //
-//   std::cout << std::format("{} with fence {}\n", session.state(), lock.fence());
+//   const std::string line = std::format("{} with fence {}", session.state(), lock->fence());
 namespace conclave {
 
 // is_conclave_type() is declared after the concept, so that only types of this namespace find it.
