@@ -96,11 +96,12 @@ class SharedMutex : public locks::Lockable<ReadWriteLock> {
     return readers_.acquire(stop);
   }
   Result<ReadWriteLock> try_acquire_shared() { return readers_.try_acquire(); }
-  Result<ReadWriteLock> try_acquire_shared_until(Instant deadline, std::stop_token stop = {}) {
-    return readers_.try_acquire_until(deadline, std::move(stop));
+  Result<ReadWriteLock> try_acquire_shared_until(Instant deadline,
+                                                 const std::stop_token& stop = {}) {
+    return readers_.try_acquire_until(deadline, stop);
   }
-  Result<ReadWriteLock> try_acquire_shared_for(Timeout timeout, std::stop_token stop = {}) {
-    return readers_.try_acquire_for(timeout, std::move(stop));
+  Result<ReadWriteLock> try_acquire_shared_for(Timeout timeout, const std::stop_token& stop = {}) {
+    return readers_.try_acquire_for(timeout, stop);
   }
   void async_acquire_shared(AsyncOptions options, Handler<ReadWriteLock> done) {
     readers_.async_acquire(std::move(options), std::move(done));
