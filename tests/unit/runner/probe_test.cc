@@ -144,8 +144,8 @@ TEST(Probe, AServerDoesNotSeeACheckOfItsPort) {
 TEST(Probe, DoesNotTakeItsOwnSocketForAServer) {
   const UniqueFd taken(::socket(AF_INET, SOCK_STREAM, 0));
   const SocketAddress nobody = resolve_host("127.0.0.1", test::free_port()).value().front();
-  ASSERT_GE(taken.get(), 0);
-  ASSERT_NE(::connect(taken.get(), nobody.get(), nobody.size), 0);
+  const int fd = taken.get();
+  ASSERT_TRUE(fd >= 0 && ::connect(fd, nobody.get(), nobody.size) != 0);
   const std::uint16_t port = SocketAddress::of_socket(taken.get()).port();
   const Probe probe = Probe::make({.host = "127.0.0.1", .port = port}).value();
   for (int i = 0; i < 30'000; ++i) ASSERT_FALSE(probe.run(30s)) << i;
