@@ -1,6 +1,7 @@
 #include "conclave/registry/balancer.h"
 
 #include <algorithm>
+#include <atomic>
 #include <barrier>
 #include <chrono>
 #include <map>
@@ -208,13 +209,16 @@ TEST(Balancer, ThreadsThatShareItShareTheirFailures) {
   for (const BalancePolicy policy : {round_robin, weighted, least_loaded, consistent_hash}) {
     Balancer balancer({.policy = policy, .avoid_for = std::chrono::hours(1)});
     const auto view = three();
+    // One thread may never get "b": least_loaded avoids it while a paused thread has picked it.
+    std::atomic<int> picks_of_b = 0;
     std::barrier all_have_picked(16, [&]() noexcept {
+      EXPECT_GT(picks_of_b, 0);
       balancer.report_failure(view->find("b")->instance);
     });
     std::vector<std::jthread> threads;
     for (int i = 0; i < 16; ++i) {
       threads.emplace_back([&] {
-        EXPECT_TRUE(shares(balancer, view).contains("b"));
+        picks_of_b += shares(balancer, view)["b"];
         all_have_picked.arrive_and_wait();
         for (const auto& next : {view, three()}) EXPECT_FALSE(shares(balancer, next).contains("b"));
       });
