@@ -22,7 +22,7 @@ constexpr Duration kPatience = milliseconds(500);
 
 // A write that is under way at its deadline has an unknown outcome, even if it is only refused once
 // more. So after a pause it is sent only if that pause, or this time, is left for the answer.
-constexpr Duration kTimeForAnswer = milliseconds(250);
+constexpr Duration kTimeForResponse = milliseconds(250);
 
 // Logins are costly, and a server may be silent because it is overloaded.
 constexpr Duration kSpareLoginPause = std::chrono::seconds(30);
@@ -166,9 +166,8 @@ void Caller::send(CallId id, Endpoints::Index endpoint) {
   }
   if (!call.request.endpoint && endpoints_->size() > 1) {
     executor_->cancel(call.silence_timer);
-    const Duration patience =
-        kPatience * (1 << std::min<std::size_t>(call.under_way.size() - 1, 4));
-    call.silence_timer = executor_->run_at(executor_->now() + patience, [this, id] { silent(id); });
+    const Duration timeout = kPatience * (1 << std::min<std::size_t>(call.under_way.size() - 1, 4));
+    call.silence_timer = executor_->run_at(executor_->now() + timeout, [this, id] { silent(id); });
   }
   endpoints_->channel(endpoint).unary(call.request.method, call.request.message, token,
                                       call.request.deadline,
@@ -295,7 +294,7 @@ void Caller::retry_after(CallId id, Duration pause, Error error) {
   call.last_error = error;
   const Instant again = executor_->now() + pause;
   const bool is_too_late = call.request.kind == CallKind::write &&
-                           again + std::min(pause, kTimeForAnswer) >= call.request.deadline;
+                           again + std::min(pause, kTimeForResponse) >= call.request.deadline;
   if (is_too_late || again >= sending_ends(call)) {
     // Another endpoint may still answer.
     if (call.under_way.empty()) finish(id, std::move(error));

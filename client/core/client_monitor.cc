@@ -35,12 +35,14 @@ std::string range_in_words(const std::string& key, const std::string& end) {
 }
 
 // A recipe may choose new keys for each attempt, so only their prefixes show that it is a retry.
-void add_needed_rights(const etcdserverpb::TxnRequest& txn, std::set<std::string>& rights) {
-  const auto add = [&rights](const char* access, const std::string& key, const std::string& end) {
+void add_needed_permissions(const etcdserverpb::TxnRequest& txn,
+                            std::set<std::string>& permissions) {
+  const auto add = [&permissions](const char* access, const std::string& key,
+                                  const std::string& end) {
     const std::string prefix = key.substr(0, key.rfind('/') + 1);
     const bool has_prefix = end.empty() && !prefix.empty();
-    rights.insert(access +
-                  (has_prefix ? "keys in " + shell_word(prefix) : range_in_words(key, end)));
+    permissions.insert(access +
+                       (has_prefix ? "keys in " + shell_word(prefix) : range_in_words(key, end)));
   };
   for (const auto& compare : txn.compare()) add("read ", compare.key(), compare.range_end());
   for (const auto* branch : {&txn.success(), &txn.failure()}) {
@@ -50,27 +52,27 @@ void add_needed_rights(const etcdserverpb::TxnRequest& txn, std::set<std::string
       if (step.has_request_range()) add("read ", read.key(), read.range_end());
       if (step.has_request_put()) add("write ", step.request_put().key(), {});
       if (step.has_request_delete_range()) add("write ", erase.key(), erase.range_end());
-      if (step.has_request_txn()) add_needed_rights(step.request_txn(), rights);
+      if (step.has_request_txn()) add_needed_permissions(step.request_txn(), permissions);
     }
   }
 }
 
 // The store does not say which right is missing, so this lists all that the request needs.
-std::set<std::string> needed_rights(std::string_view method, const std::string& request) {
-  std::set<std::string> rights;
+std::set<std::string> needed_permissions(std::string_view method, const std::string& request) {
+  std::set<std::string> permissions;
   if (etcdserverpb::RangeRequest read; method == "Range" && read.ParseFromString(request)) {
-    rights.insert("read " + range_in_words(read.key(), read.range_end()));
+    permissions.insert("read " + range_in_words(read.key(), read.range_end()));
   } else if (etcdserverpb::PutRequest put; method == "Put" && put.ParseFromString(request)) {
-    rights.insert("write " + range_in_words(put.key(), {}));
+    permissions.insert("write " + range_in_words(put.key(), {}));
   } else if (etcdserverpb::DeleteRangeRequest erase;
              method == "DeleteRange" && erase.ParseFromString(request)) {
-    rights.insert("write " + range_in_words(erase.key(), erase.range_end()));
+    permissions.insert("write " + range_in_words(erase.key(), erase.range_end()));
   } else if (etcdserverpb::TxnRequest txn; method == "Txn" && txn.ParseFromString(request)) {
-    add_needed_rights(txn, rights);
+    add_needed_permissions(txn, permissions);
   } else if (method == "LeaseKeepAlive" || method == "LeaseRevoke") {
-    rights.insert("write every key that the session holds");
+    permissions.insert("write every key that the session holds");
   }
-  return rights;
+  return permissions;
 }
 
 // Stops at the largest value that Duration can hold, because the counters must never decrease.
@@ -151,10 +153,11 @@ void ClientMonitor::failed(std::string_view method, const std::string& request,
   std::string message = "the cluster keeps refusing a request: " + error.message;
   if (error.reason == ErrorReason::missing_right) {
     // A right names its keys in full.
-    const auto rights =
-        needed_rights(method.substr(method.rfind('/') + 1),
-                      request_in_namespace(key_namespace_, method, request).value_or(request));
-    if (!rights.empty()) message += "; the user needs the right to " + joined(rights, ", and to ");
+    const auto permissions =
+        needed_permissions(method.substr(method.rfind('/') + 1),
+                           request_in_namespace(key_namespace_, method, request).value_or(request));
+    if (!permissions.empty())
+      message += "; the user needs the right to " + joined(permissions, ", and to ");
   }
   if (refusals_.size() >= kCountedRefusalsMax && !refusals_.contains(message)) return;
   if (++refusals_[message] != kRefusalsUntilEvent || ++refusal_events_ > kRefusalEventsMax) return;

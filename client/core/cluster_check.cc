@@ -59,7 +59,7 @@ ClusterCheck::ClusterCheck(Store& store, ChannelFactory& factory,
     : store_(store), factory_(factory), warn_(std::move(warn)) {}
 
 ClusterCheck::~ClusterCheck() {
-  for (const auto timer : {tick_timer_, close_timer_, patience_timer_}) {
+  for (const auto timer : {tick_timer_, close_timer_, timeout_timer_}) {
     store_.executor().cancel(timer);
   }
 }
@@ -87,15 +87,15 @@ void ClusterCheck::admit(Instant deadline, Store::Done<void> done) {
   const Instant now = executor.now();
   // A busy client goes by the last answers, so that no round delays its acquisitions.
   const bool is_busy = now < std::exchange(last_acquisition_, now) + kShortInterval && !is_split_;
-  const bool agree = answers_of(0) == 0 && answers_of(store_.cluster_id()) == questions_.size();
+  const bool agree = responses_of(0) == 0 && responses_of(store_.cluster_id()) == questions_.size();
   if (now >= asked_at_ + (is_busy || agree ? kInterval : kShortInterval)) ask_all();
-  if ((is_busy && waiting_.empty()) || !awaits_answer()) return done(verdict());
+  if ((is_busy && waiting_.empty()) || !awaits_response()) return done(verdict());
   waiting_.push_back(std::move(done));
   const Instant end = now + std::min(kPatience, (std::max(deadline, now) - now) / 2);
-  if (end >= patience_ends_) return;
-  patience_ends_ = end;
-  executor.cancel(patience_timer_);
-  patience_timer_ = executor.run_at(end, [this] {
+  if (end >= timeout_ends_) return;
+  timeout_ends_ = end;
+  executor.cancel(timeout_timer_);
+  timeout_timer_ = executor.run_at(end, [this] {
     for (Question& question : questions_) question.is_silent = question.stream != nullptr;
     release();
   });
@@ -105,7 +105,7 @@ Result<void> ClusterCheck::verdict() {
   // One stale member must not keep a running candidate from taking over. A majority of the
   // endpoints exists only once, so the clients that stay with it still exclude each other.
   const std::uint64_t own = store_.cluster_id();
-  const bool has_majority = own != 0 && 2 * answers_of(own) > questions_.size();
+  const bool has_majority = own != 0 && 2 * responses_of(own) > questions_.size();
   if (is_split_ && !(was_admitted_ && has_majority)) {
     return Error{was_admitted_ ? Errc::unavailable : Errc::refused,
                  difference() + "; nothing is acquired until only one of them answers"};
@@ -115,8 +115,8 @@ Result<void> ClusterCheck::verdict() {
 }
 
 void ClusterCheck::release() {
-  store_.executor().cancel(std::exchange(patience_timer_, 0));
-  patience_ends_ = Instant::max();
+  store_.executor().cancel(std::exchange(timeout_timer_, 0));
+  timeout_ends_ = Instant::max();
   for (const Store::Done<void>& done : std::exchange(waiting_, {})) done(verdict());
 }
 
@@ -128,13 +128,13 @@ void ClusterCheck::tick() {
   if (current == 0) return;
   if (std::exchange(checked_cluster_id_, current) != current) {
     retry_pause_ = kInterval;
-  } else if (!is_split_ && now >= retry_at_ && answers_of(0) > 0) {
-    retry_pause_ = std::min(2 * retry_pause_, kLongestRetryPause);
+  } else if (!is_split_ && now >= retry_at_ && responses_of(0) > 0) {
+    retry_pause_ = std::min(2 * retry_pause_, kRetryPauseMax);
   } else {
     return;
   }
   retry_at_ = now + retry_pause_;
-  if (answers_of(current) < questions_.size()) ask_all();
+  if (responses_of(current) < questions_.size()) ask_all();
 }
 
 void ClusterCheck::ask_all() {
@@ -181,10 +181,10 @@ void ClusterCheck::answered(Question& question, std::uint64_t cluster_id) {
   const std::string text = difference();
   const bool was_split = std::exchange(is_split_, !text.empty());
   if (is_split_ && !was_split && warn_) warn_(text + ", so two clients can hold the same lock");
-  if (!awaits_answer()) release();
+  if (!awaits_response()) release();
 }
 
-std::size_t ClusterCheck::answers_of(std::uint64_t cluster_id) const {
+std::size_t ClusterCheck::responses_of(std::uint64_t cluster_id) const {
   return static_cast<std::size_t>(
       std::ranges::count(questions_, cluster_id, &Question::cluster_id));
 }
@@ -201,7 +201,7 @@ std::string ClusterCheck::difference() const {
   return {};
 }
 
-bool ClusterCheck::awaits_answer() const {
+bool ClusterCheck::awaits_response() const {
   return std::ranges::any_of(questions_,
                              [](const Question& one) { return one.stream && !one.is_silent; });
 }

@@ -48,7 +48,7 @@ class ClusterCheck {
   // time, so that short commands pay nothing, and again when another cluster has answered it. While
   // an endpoint gives no answer, it asks again at growing intervals.
   static constexpr Duration kFirstDelay = std::chrono::seconds(1);
-  static constexpr Duration kLongestRetryPause = std::chrono::minutes(10);
+  static constexpr Duration kRetryPauseMax = std::chrono::minutes(10);
 
   // `warn` gets a line for people, once for each difference. It may be empty.
   ClusterCheck(Store& store, ChannelFactory& factory, std::function<void(const std::string&)> warn);
@@ -82,9 +82,9 @@ class ClusterCheck {
   void ask_all();
   void ask(Question& question);
   void answered(Question& question, std::uint64_t cluster_id);
-  std::size_t answers_of(std::uint64_t cluster_id) const;
+  std::size_t responses_of(std::uint64_t cluster_id) const;
   std::string difference() const;  // empty: all answers name the same cluster
-  bool awaits_answer() const;
+  bool awaits_response() const;
   Result<void> verdict();
   void release();
 
@@ -95,7 +95,7 @@ class ClusterCheck {
   std::vector<Store::Done<void>> waiting_;
   Instant asked_at_ = Instant::min();
   Instant last_acquisition_ = Instant::min();
-  Instant patience_ends_ = Instant::max();
+  Instant timeout_ends_ = Instant::max();
   std::uint64_t checked_cluster_id_ = 0;  // that had answered the client before the latest tick
   bool is_split_ = false;
   bool was_admitted_ = false;
@@ -103,7 +103,7 @@ class ClusterCheck {
   Instant retry_at_{};
   Executor::TimerId tick_timer_ = 0;
   Executor::TimerId close_timer_ = 0;
-  Executor::TimerId patience_timer_ = 0;
+  Executor::TimerId timeout_timer_ = 0;
 };
 
 }  // namespace conclave::client

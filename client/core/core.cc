@@ -89,7 +89,7 @@ StoreCore::StoreCore(Executor& executor, std::unique_ptr<NamespaceChannels> chan
                      std::unique_ptr<Endpoints> endpoints, CoreOptions options)
     : executor_(&executor),
       random_(options.seed),
-      on_answer_(std::move(options.on_answer)),
+      on_response_(std::move(options.on_answer)),
       on_endpoints_(std::move(options.on_endpoints)),
       sync_options_(options.sync),
       monitor_(executor, std::move(options.on_event), options.key_namespace),
@@ -131,7 +131,7 @@ Result<bool> StoreCore::set_endpoints(const std::vector<std::string>& names) {
 void StoreCore::note_answer(std::uint64_t cluster_id, CallKind kind) {
   endpoints_->answered_by(cluster_id);
   if (kind == CallKind::write) probe_->note_write();
-  if (on_answer_) on_answer_();
+  if (on_response_) on_response_();
 }
 
 void StoreCore::close() {

@@ -29,7 +29,7 @@ struct CoreOptions {
   Credentials credentials{};
   std::uint64_t seed = 0;  // seeds the backoff jitter
   // Called for each request that the store has carried out. May be empty.
-  std::function<void()> on_answer{};
+  std::function<void()> on_response{};
   ClientMonitor::Listener on_event{};
   std::string key_namespace{};
   MemberSync::Options sync{};  // its interval is 0 for a client that learns no endpoints
@@ -101,7 +101,7 @@ class StoreCore final : public Store {
 
   Executor* executor_;
   Random random_;
-  std::function<void()> on_answer_;
+  std::function<void()> on_response_;
   std::function<void(std::vector<std::string>)> on_endpoints_;
   MemberSync::Options sync_options_;
   ClientMonitor monitor_;

@@ -13,8 +13,8 @@ namespace {
 // How long an attempt to connect may be unanswered before a spare attempt begins. A server that is
 // busy with handshakes should not get more of them, so the short time applies only after a member
 // has failed. It leaves a session with the usual TTL about ten attempts.
-constexpr Duration kDialPatience = std::chrono::seconds(1);
-constexpr Duration kShortDialPatience = std::chrono::milliseconds(400);
+constexpr Duration kDialTimeout = std::chrono::seconds(1);
+constexpr Duration kShortDialTimeout = std::chrono::milliseconds(400);
 
 }  // namespace
 
@@ -88,8 +88,8 @@ void Dialer::dial(Endpoints::Index index) {
   // An attempt may still be under way, also one of an earlier search.
   const bool is_due = !line.dialing || now >= line.spare_at;
   if (is_due && line.open_dials < kOpenDialsMax) {
-    const Duration patience = connections_.suspects_a_member() ? kShortDialPatience : kDialPatience;
-    line.spare_at = now + std::max(patience, outage_.pause(now, *random_));
+    const Duration timeout = connections_.suspects_a_member() ? kShortDialTimeout : kDialTimeout;
+    line.spare_at = now + std::max(timeout, outage_.pause(now, *random_));
     connections_.note_dial(index, /*is_spare=*/std::exchange(line.dialing, true));
     ++line.open_dials;
     endpoints_->channel(index).connect(

@@ -14,7 +14,7 @@
 namespace conclave::client {
 namespace {
 
-bool is_on_this_machine(const Endpoint& endpoint) {
+bool is_on_this_host(const Endpoint& endpoint) {
   const std::string host = lower_cased(endpoint.host);
   return host.empty() || host == "localhost" || host == "::1" || host.starts_with("127.") ||
          is_wildcard_host(host);
@@ -35,8 +35,7 @@ std::vector<std::string> usable_addresses(const etcdserverpb::MemberListResponse
   // To a client on another machine, a member's "localhost" names something else. A local endpoint
   // may also be a tunnel to a single server, whose default settings give it the same cluster id as
   // any such server on this machine.
-  const bool learns_local =
-      list.members_size() > 1 && std::ranges::any_of(known, is_on_this_machine);
+  const bool learns_local = list.members_size() > 1 && std::ranges::any_of(known, is_on_this_host);
   std::vector<std::string> addresses;
   for (const etcdserverpb::Member& member : list.members()) {
     // A learner serves almost no call. A member that has not started has no address yet.
@@ -49,7 +48,7 @@ std::vector<std::string> usable_addresses(const etcdserverpb::MemberListResponse
                one.socket_path == parsed->socket_path;
       };
       if (std::ranges::any_of(known, is_same)) continue;
-      if (is_on_this_machine(*parsed) && !learns_local && std::ranges::count(in_use, url) == 0)
+      if (is_on_this_host(*parsed) && !learns_local && std::ranges::count(in_use, url) == 0)
         continue;
       known.push_back(*parsed);
       addresses.push_back(url);
@@ -88,7 +87,7 @@ MemberSync::~MemberSync() {
 }
 
 void MemberSync::note_grant() {
-  if (!has_answer_ && !is_asking_) begin();
+  if (!has_response_ && !is_asking_) begin();
 }
 
 void MemberSync::begin_in(Duration pause) {
@@ -145,7 +144,7 @@ void MemberSync::answered(Endpoints::Index endpoint, const CallStatus& status,
       endpoints_->failed(endpoint);
     return begin_in(retry_pauses_.next());
   }
-  has_answer_ = true;
+  has_response_ = true;
   failures_ = 0;
   retry_pauses_.reset();
   begin_in(options_.interval);

@@ -65,7 +65,7 @@ class MemberSync {
   int failures_ = 0;  // in a row
   bool is_asking_ = false;
   bool is_visit_due_ = false;
-  bool has_answer_ = false;  // a list, or a refusal to give one
+  bool has_response_ = false;  // a list, or a refusal to give one
   Executor::TimerId timer_ = 0;
   Executor::TimerId visit_timer_ = 0;  // begins the visits, or ends them
   std::vector<std::unique_ptr<Channel>> visits_;

@@ -10,7 +10,7 @@ namespace conclave::client {
 
 namespace {
 
-constexpr std::string_view kNoAnswerInTime = "no answer in time";
+constexpr std::string_view kNoResponseInTime = "no answer in time";
 
 constexpr Duration kFirstStay = std::chrono::seconds(1);
 // A stream that outlasts its stay by this time has worked, so the stays begin anew. A delivered
@@ -130,7 +130,7 @@ void ReconnectingStream::leave_silent_endpoint() {
 
 void ReconnectingStream::leave_silent_stream() {
   if (stream_ && owner_.left) owner_.left({std::move(stream_), std::move(sink_)});
-  leave_endpoint(kNoAnswerInTime);
+  leave_endpoint(kNoResponseInTime);
 }
 
 void ReconnectingStream::renew_token() {

@@ -15,7 +15,7 @@ namespace {
 
 constexpr std::string_view kKeepAliveMethod = "/etcdserverpb.Lease/LeaseKeepAlive";
 // All renewals share a stream, so one caller with a short deadline must not end it for the others.
-constexpr Duration kLeastPatience = std::chrono::milliseconds(250);
+constexpr Duration kTimeoutMin = std::chrono::milliseconds(250);
 constexpr std::size_t kFormerStreamsMax = 4;
 
 }  // namespace
@@ -56,7 +56,7 @@ void Renewer::renew(LeaseId id, Instant deadline, Done done) {
   request.deadline_timer =
       executor_->run_at(deadline, [this, request_id] { deadline_passed(request_id); });
   // Leave a silent server early enough to ask the others before the deadline.
-  request.patience = std::max(std::min(silence_limit_, (deadline - now) / 8), kLeastPatience);
+  request.patience = std::max(std::min(silence_limit_, (deadline - now) / 8), kTimeoutMin);
   // A slow cluster gets longer, but the lease must still outlast a member that freezes.
   const Duration needed = std::min(renewal_timeout_.length(now), (deadline - now) / 4);
   request.patience = std::max(request.patience, needed);

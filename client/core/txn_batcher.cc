@@ -17,7 +17,7 @@ constexpr std::size_t kCrowdedCalls = 8;
 constexpr std::size_t kBatchedTxnBytesMax = 2 << 10;
 // While a batch is under way, the next one waits longer for more transactions, because a call costs
 // as much as several of them.
-constexpr Duration kLongestLinger = std::chrono::milliseconds(1);
+constexpr Duration kLingerMax = std::chrono::milliseconds(1);
 constexpr Duration kShortLinger = std::chrono::microseconds(100);
 constexpr Duration kBatchProbePause = std::chrono::minutes(1);
 
@@ -53,7 +53,7 @@ void TxnBatcher::add(Txn txn) {
   next_.txns.push_back(std::move(txn));
   ++unanswered_;
   if (next_.timer != 0) return;
-  const Duration linger = sent_.empty() ? kShortLinger : kLongestLinger;
+  const Duration linger = sent_.empty() ? kShortLinger : kLingerMax;
   next_.timer = executor_.run_at(executor_.now() + linger, [this] { send_next(); });
 }
 
@@ -66,7 +66,7 @@ void TxnBatcher::start(Batch unsent) {
   const auto batch = sent_.insert(sent_.end(), std::move(unsent));
   batch->stream = channel_.open(
       api::kTxnBatchPath, batch->token,
-      {.message = [this, batch](std::string_view bytes) { on_answers(*batch, bytes); },
+      {.message = [this, batch](std::string_view bytes) { on_responses(*batch, bytes); },
        .closed = [this, batch](const CallStatus& status) { on_closed(batch, status); }});
   batch->stream->send(std::move(batch->request));
   batch->stream->finish_sending();
@@ -74,7 +74,7 @@ void TxnBatcher::start(Batch unsent) {
 }
 
 // What is malformed stays unanswered until the call ends.
-void TxnBatcher::on_answers(Batch& batch, std::string_view bytes) {
+void TxnBatcher::on_responses(Batch& batch, std::string_view bytes) {
   for (ByteReader reader(bytes); !reader.rest().empty();) {
     const std::size_t index = reader.le<std::uint8_t>().value_or(0);
     const int code = reader.le<std::uint8_t>().value_or(0);

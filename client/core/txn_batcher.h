@@ -57,7 +57,7 @@ class TxnBatcher {
   using Sent = std::list<Batch>::iterator;
 
   void start(Batch unsent);
-  void on_answers(Batch& batch, std::string_view bytes);
+  void on_responses(Batch& batch, std::string_view bytes);
   void on_closed(Sent batch, const CallStatus& status);
   void expire(Sent batch);
   void answer(Txn& txn, CallStatus status, std::string_view reply = {});

@@ -285,7 +285,7 @@ void WatchHub::stream_dropped() {
   creating_.clear();
   unsent_.clear();
   numbering_ = Numbering::unknown;
-  early_answers_.clear();
+  early_responses_.clear();
   by_server_id_.clear();
   trusts_progress_.reset();
   is_leaving_ = false;
@@ -319,11 +319,11 @@ bool WatchHub::is_repeated_acceptance(const etcdserverpb::WatchResponse& reply) 
 // A refusal has the id -1 from every kind of server, and etcd's proxy may send it ahead of the
 // answers to older creations. So refusals wait until the kind of server is known, or until every
 // open creation is refused. Among themselves, refusals are always in order.
-void WatchHub::learn_numbering(etcdserverpb::WatchResponse answer) {
-  if (answer.watch_id() >= kFirstId) {
+void WatchHub::learn_numbering(etcdserverpb::WatchResponse response) {
+  if (response.watch_id() >= kFirstId) {
     numbering_ = Numbering::by_hub;
     creates_one_at_a_time_ = false;
-  } else if (!answer.canceled()) {
+  } else if (!response.canceled()) {
     numbering_ = Numbering::by_server;
     creates_one_at_a_time_ = true;
     if (creating_.size() > 1) {
@@ -332,13 +332,13 @@ void WatchHub::learn_numbering(etcdserverpb::WatchResponse answer) {
       return stream_.open();
     }
   }
-  early_answers_.push_back(std::move(answer));
-  if (numbering_ == Numbering::unknown && early_answers_.size() < creating_.size()) {
+  early_responses_.push_back(std::move(response));
+  if (numbering_ == Numbering::unknown && early_responses_.size() < creating_.size()) {
     return watch_for_silence();
   }
   // A sink may end the stream, or destroy the hub.
   const std::weak_ptr same_stream = trusts_progress_;
-  for (etcdserverpb::WatchResponse& early : std::exchange(early_answers_, {})) {
+  for (etcdserverpb::WatchResponse& early : std::exchange(early_responses_, {})) {
     if (!same_stream.expired()) dispatch(early);
   }
 }

@@ -112,7 +112,7 @@ class WatchHub {
 
   void received(std::string_view bytes);
   bool is_repeated_acceptance(const etcdserverpb::WatchResponse& reply) const;
-  void learn_numbering(etcdserverpb::WatchResponse answer);
+  void learn_numbering(etcdserverpb::WatchResponse response);
   void dispatch(etcdserverpb::WatchResponse& reply);
   void on_created(WatchId id, const etcdserverpb::WatchResponse& reply);
   void check_doubted();
@@ -146,7 +146,7 @@ class WatchHub {
   // same until its own server has accepted a watch.
   bool creates_one_at_a_time_ = false;
   // Answers to creations that came while numbering_ was unknown, and are not handled yet.
-  std::vector<etcdserverpb::WatchResponse> early_answers_;
+  std::vector<etcdserverpb::WatchResponse> early_responses_;
   std::map<std::int64_t, WatchId> by_server_id_;  // filled only with Numbering::by_server
   Executor::TimerId silence_timer_ = 0;
   Executor::TimerId progress_timer_ = 0;

@@ -11,7 +11,7 @@ namespace {
 
 constexpr Duration kLookupPollInterval = std::chrono::milliseconds(5);
 // A renewal may be waiting for the new connection.
-constexpr Duration kLongestLookupWait = std::chrono::milliseconds(200);
+constexpr Duration kLookupWaitMax = std::chrono::milliseconds(200);
 
 }  // namespace
 
@@ -23,28 +23,28 @@ void AddressRotation::next(Done done) {
   waiters_.push_back(std::move(done));
   if (timer_ != 0) return;
   refresh();
-  poll(executor_.now() + std::min(timeout_, kLongestLookupWait));
+  poll(executor_.now() + std::min(timeout_, kLookupWaitMax));
 }
 
 void AddressRotation::refresh() {
-  take_answers();  // of a lookup that ended after its wait
+  take_responses();  // of a lookup that ended after its wait
   if (lookups_.is_busy()) return;
   // The lookup's thread inherits the mask.
   const ScopedSignalMask blocked;
   lookups_.ask(host_);
 }
 
-void AddressRotation::take_answers() {
-  for (const HostLookups::Answer& answer : lookups_.take_answers()) {
-    if (!answer.addresses) continue;
+void AddressRotation::take_responses() {
+  for (const HostLookups::Answer& response : lookups_.take_responses()) {
+    if (!response.addresses) continue;
     ips_.clear();
-    for (const SocketAddress& address : *answer.addresses) ips_.push_back(address.ip());
+    for (const SocketAddress& address : *response.addresses) ips_.push_back(address.ip());
   }
 }
 
 void AddressRotation::poll(Instant deadline) {
   timer_ = executor_.run_at(executor_.now() + kLookupPollInterval, [this, deadline] {
-    take_answers();
+    take_responses();
     if (lookups_.is_busy() && executor_.now() < deadline) return poll(deadline);
     timer_ = 0;
     for (const Done& done : std::exchange(waiters_, {})) done(address_in_turn(ips_, turn_++));

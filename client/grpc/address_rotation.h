@@ -33,7 +33,7 @@ class AddressRotation {
   void refresh();
 
  private:
-  void take_answers();
+  void take_responses();
   void poll(Instant deadline);
 
   Executor& executor_;

@@ -51,7 +51,7 @@ constexpr int kDialsBeforeReturn = 3;
 constexpr std::size_t kTxnStreamsMax = 4;
 constexpr Duration kLookupPollPause = std::chrono::milliseconds(2);
 // After this time the last known addresses are used, since a renewal may be waiting.
-constexpr Duration kRepeatedLookupPatience = std::chrono::milliseconds(200);
+constexpr Duration kRepeatedLookupTimeout = std::chrono::milliseconds(200);
 constexpr std::string_view kSignOfLife = "/grpc.health.v1.Health/Check";
 
 grpc::ByteBuffer to_buffer(const std::string& bytes) {
@@ -439,8 +439,8 @@ class GrpcChannel final : public Channel {
   void look_up(Instant deadline, const std::function<void()>& found, const ConnectDone& failed) {
     target_.refresh();
     if (has_target_ && !target_.is_looking_up()) return found();
-    const Duration patience = target_.get() ? kRepeatedLookupPatience : dial_timeout_;
-    await_lookup(std::min(deadline, executor_->now() + patience), found, failed);
+    const Duration timeout = target_.get() ? kRepeatedLookupTimeout : dial_timeout_;
+    await_lookup(std::min(deadline, executor_->now() + timeout), found, failed);
   }
   void await_lookup(Instant deadline, const std::function<void()>& found,
                     const ConnectDone& failed) {

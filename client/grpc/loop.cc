@@ -22,13 +22,13 @@ namespace {
 // The longest single wait. ConditionVariable waits on CLOCK_MONOTONIC, which stands still
 // while the machine is suspended, so a timer that came due meanwhile is noticed this much later at
 // most.
-constexpr std::chrono::seconds kLongestWait{1};
+constexpr std::chrono::seconds kWaitMax{1};
 
 // Any task may call a handler that raises a signal, but a system call after each would be too slow.
 constexpr std::chrono::milliseconds kSignalInterval{100};
 
 // A caller leaves further tasks to the loop thread, so that its own call returns in time.
-constexpr int kMostInlineTasks = 16;
+constexpr int kInlineTasksMax = 16;
 
 // After this many tasks have queued up, the loop thread runs all tasks for a while. It is then
 // seldom asleep, so an inline run would save no wake-up, but would change the signal mask twice.
@@ -256,7 +256,7 @@ void LoopExecutor::deliver(Task task) {
   tasks_.push_back({.task = std::move(task)});
   if (is_busy_) return;
   is_busy_ = true;
-  for (int left = kMostInlineTasks; left > 0 && allows_inline_ && !stopping_; --left) {
+  for (int left = kInlineTasksMax; left > 0 && allows_inline_ && !stopping_; --left) {
     if (tasks_.empty() || tasks_.front().is_for_own_thread) break;
     // Otherwise a succession of callers could keep the loop thread from renewing the sessions.
     if (first_timer() <= now()) break;
@@ -345,7 +345,7 @@ void LoopExecutor::run() {
     }
     if (is_busy_ || (tasks_.empty() && first_timer() > present)) {
       // A caller wakes this thread if it leaves tasks behind, or a timer before `wakes_at_`.
-      wakes_at_ = std::min(present + kLongestWait, is_busy_ ? Instant::max() : first_timer());
+      wakes_at_ = std::min(present + kWaitMax, is_busy_ ? Instant::max() : first_timer());
       wake_.wait_for(lock, wakes_at_ - present);
       continue;
     }

@@ -12,7 +12,7 @@ namespace {
 // What no thread waits for, such as the loss of a lock, is noticed this much later at most.
 constexpr std::chrono::milliseconds kPollerPause{5};
 // A caller gets no signal and sees no stop request while it polls, so it does not poll for long.
-constexpr std::chrono::milliseconds kLongestCallerPoll{10};
+constexpr std::chrono::milliseconds kCallerPollMax{10};
 // A call that follows another this closely is not worth the system call of catching up.
 constexpr std::chrono::microseconds kFreshPoll{100};
 
@@ -115,7 +115,7 @@ bool Poller::poll_once(Clock::duration timeout) {
 
 void Poller::poll_while(const std::function<bool()>& goes_on) {
   if (!begin_caller_poll(Clock::duration::zero())) return;
-  const Clock::time_point end = Clock::now() + kLongestCallerPoll;
+  const Clock::time_point end = Clock::now() + kCallerPollMax;
   for (Clock::time_point now = Clock::now(); now < end && goes_on(); now = Clock::now()) {
     if (!poll_once(end - now)) break;
   }

@@ -23,7 +23,7 @@ std::atomic<bool> has_bandwidth_probes = true;
 std::atomic<bool> is_kept = false;  // until the process exits
 
 // gRPC runs until its pause before the next attempt to connect is over, which takes up to 1.2 s.
-constexpr std::chrono::milliseconds kGrpcStopPatience{1500};
+constexpr std::chrono::milliseconds kGrpcStopTimeout{1500};
 
 // Fork handlers use these variables, so no mutex may guard them.
 std::atomic<int> live_clients = 0;
@@ -39,7 +39,7 @@ void before_fork() {
   // The child of a process with a client is refused anyway. In a process that has itself inherited
   // a running gRPC, the mutex of grpc_is_initialized() may be locked for ever.
   if (live_clients > 0 || has_inherited_grpc) return;
-  const auto deadline = last_client_ended_at.load() + kGrpcStopPatience;
+  const auto deadline = last_client_ended_at.load() + kGrpcStopTimeout;
   while (expects_grpc_to_stop && grpc_is_initialized() != 0 &&
          std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(std::chrono::milliseconds(1));

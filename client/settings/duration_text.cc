@@ -14,7 +14,7 @@ namespace {
 
 constexpr double kDay_ms = 86'400'000;
 // Added to the present in nanoseconds, a much longer time would overflow.
-constexpr double kLongest_ms = 100 * 365 * kDay_ms;
+constexpr double kMax_ms = 100 * 365 * kDay_ms;
 
 struct TimeUnit {
   std::string_view names;  // each between blanks
@@ -59,7 +59,7 @@ std::optional<std::chrono::milliseconds> parse_duration(std::string_view text) {
   }
   // To many flags 0 means "not at all" or "no limit", which a short time does not.
   if (total_ms == 0) return std::chrono::milliseconds(0);
-  return std::chrono::milliseconds(std::llround(std::clamp(total_ms, 1.0, kLongest_ms)));
+  return std::chrono::milliseconds(std::llround(std::clamp(total_ms, 1.0, kMax_ms)));
 }
 
 }  // namespace conclave::client

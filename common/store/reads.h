@@ -18,17 +18,17 @@ inline Get count_prefix(const std::string& prefix) {
 }
 
 // Returns the result of the Get at `index`, or an empty result if there is no such Get.
-inline const GetResult& read_at(const TxnResult& answer, std::size_t index) {
+inline const GetResult& read_at(const TxnResult& response, std::size_t index) {
   static const GetResult none;
-  if (index >= answer.results.size()) return none;
-  const auto* read = std::get_if<GetResult>(&answer.results[index]);
+  if (index >= response.results.size()) return none;
+  const auto* read = std::get_if<GetResult>(&response.results[index]);
   return read != nullptr ? *read : none;
 }
 
 // Returns the first key of the Get at `index`. If there is no key, the result has version 0.
-inline const KeyValue& key_at(const TxnResult& answer, std::size_t index) {
+inline const KeyValue& key_at(const TxnResult& response, std::size_t index) {
   static const KeyValue none;
-  const GetResult& read = read_at(answer, index);
+  const GetResult& read = read_at(response, index);
   return read.kvs.empty() ? none : read.kvs.front();
 }
 

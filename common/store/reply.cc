@@ -7,14 +7,14 @@ bool PendingReply::begin() {
   return state_.compare_exchange_strong(queued, State::begun);
 }
 
-bool PendingReply::publish_answer() {
+bool PendingReply::publish_response() {
   if (state_.exchange(State::answered) == State::given_up) return false;
   wakeup_->notify();
   return true;
 }
 
-std::optional<Error> PendingReply::wait_for_answer(const Executor& executor,
-                                                   const WaitLimit& limit) {
+std::optional<Error> PendingReply::wait_for_response(const Executor& executor,
+                                                     const WaitLimit& limit) {
   {
     const std::stop_callback on_stop(limit.stop, [this] { nudge(); });
     Patience patience(executor, limit.slack);

@@ -44,14 +44,14 @@ class PendingReply {
   State give_up() { return state_.exchange(State::given_up); }
 
  protected:
-  bool is_first_answer() { return !has_answer_.test_and_set(); }
-  bool publish_answer();
-  std::optional<Error> wait_for_answer(const Executor& executor, const WaitLimit& limit);
+  bool is_first_response() { return !has_response_.test_and_set(); }
+  bool publish_response();
+  std::optional<Error> wait_for_response(const Executor& executor, const WaitLimit& limit);
 
  private:
   const std::shared_ptr<caller_runs::Wakeup> wakeup_;
   std::atomic<State> state_ = State::queued;
-  std::atomic_flag has_answer_;
+  std::atomic_flag has_response_;
 };
 
 // A Result that a task sets, and for which one thread waits. Share it between the two, so that each
@@ -63,13 +63,13 @@ class Reply : public PendingReply {
 
   // Returns false if the waiting thread has given up, or if this is not the first call.
   bool set(T value) {
-    if (!is_first_answer()) return false;
+    if (!is_first_response()) return false;
     value_.emplace(std::move(value));
-    return publish_answer();
+    return publish_response();
   }
 
   T wait(const Executor& executor, const WaitLimit& limit = {}) {
-    if (auto error = wait_for_answer(executor, limit)) return *std::move(error);
+    if (auto error = wait_for_response(executor, limit)) return *std::move(error);
     return take();
   }
   // Only after the state has been `answered`.

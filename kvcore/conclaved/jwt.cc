@@ -86,13 +86,13 @@ class FailedChecks {
 
   bool allow_another(Clock::time_point now) const { return paid_at_ < now + kCredit; }
   void add(Clock::time_point began, Clock::time_point ended) {
-    paid_at_ = std::max(paid_at_, began) + 4 * std::min(ended - began, kLongestCheck);
+    paid_at_ = std::max(paid_at_, began) + 4 * std::min(ended - began, kCheckMax);
   }
 
  private:
   static constexpr Clock::duration kCredit = std::chrono::milliseconds(60);
   // If it seems to take longer, the thread was not running.
-  static constexpr Clock::duration kLongestCheck = std::chrono::milliseconds(5);
+  static constexpr Clock::duration kCheckMax = std::chrono::milliseconds(5);
 
   Clock::time_point paid_at_;
 };

@@ -45,7 +45,7 @@ namespace {
 
 enum ExitStatus { kStopped = 0, kCannotServe = 1, kWrongFlags = 2 };
 
-constexpr std::chrono::seconds kDrainPatience{5};
+constexpr std::chrono::seconds kDrainTimeout{5};
 
 int complain(const Error& error, ExitStatus status = kCannotServe) {
   std::fprintf(stderr, "conclaved: %s\n", abridged_message(error.message).c_str());
@@ -271,7 +271,7 @@ int serve_as_proxy(const Config& config, int signal_fd, Log& log, CertificateMon
   }
   manager.tell("STOPPING=1");
   begin_stopping(*signal, log);
-  (*front)->shutdown(kDrainPatience);
+  (*front)->shutdown(kDrainTimeout);
   (*proxy)->stop();
   log.info("stopped");
   return kStopped;
@@ -382,7 +382,7 @@ int serve(Config config, int signal_fd) {
   if (signal) {
     begin_stopping(*signal, log);
     // Start the leadership transfer while the front can still respond to pending proposals.
-    (*front)->shutdown(kDrainPatience, [&node] { node->begin_stop(); });
+    (*front)->shutdown(kDrainTimeout, [&node] { node->begin_stop(); });
   } else {
     log.error("the node failed", {{"error", failure.error()->message}});
     (*front)->shutdown(std::chrono::seconds(0));

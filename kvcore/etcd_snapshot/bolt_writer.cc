@@ -8,7 +8,7 @@ namespace conclave::etcd_snapshot::bolt {
 namespace {
 
 constexpr std::uint64_t kWrittenPageBytes = 4096;
-constexpr std::size_t kWrittenPieceBytes = 1 << 20;
+constexpr std::size_t kWrittenChunkBytes = 1 << 20;
 // bbolt panics when it deletes below a branch that has a single child.
 constexpr std::size_t kChildrenMin = 2;
 
@@ -38,7 +38,7 @@ Writer::Writer(const Layout& layout, ByteSink sink) : sink_(std::move(sink)) {
 
 Result<void> Writer::add(std::string_view key, std::string_view value) {
   add_item(key, value);
-  if (out_.size() < kWrittenPieceBytes) return {};
+  if (out_.size() < kWrittenChunkBytes) return {};
   Result<void> written = sink_(out_);
   out_.clear();
   return written;

@@ -51,9 +51,9 @@ Result<void> write_own_snapshot(replica::SnapshotWriter writer, const ByteSink& 
   for (;;) {
     const Result<std::optional<std::string>> next = writer.next();
     if (!next) return next.error();
-    const std::optional<std::string>& piece = *next;
-    if (!piece) return {};
-    if (Result<void> taken = sink(*piece); !taken) return taken;
+    const std::optional<std::string>& chunk = *next;
+    if (!chunk) return {};
+    if (Result<void> taken = sink(*chunk); !taken) return taken;
   }
 }
 

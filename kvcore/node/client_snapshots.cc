@@ -29,9 +29,9 @@ class ClientSnapshots::Pieces final : public SnapshotPieces,
       is_reading_ = true;
     }
     const bool runs = owner_.callbacks_.run_in_background([self = shared_from_this(), done] {
-      Piece piece = self->next_piece();
+      Piece chunk = self->next_chunk();
       self->mark_idle();
-      done(std::move(piece));
+      done(std::move(chunk));
     });
     if (!runs) done(Error{Errc::cancelled, "the server is stopping"});
   }
@@ -45,15 +45,15 @@ class ClientSnapshots::Pieces final : public SnapshotPieces,
   }
 
  private:
-  Piece next_piece() {
-    Piece piece = writer_.next();
-    if (!piece) return piece;
-    if (const std::optional<std::string>& bytes = *piece) {
+  Piece next_chunk() {
+    Piece chunk = writer_.next();
+    if (!chunk) return chunk;
+    if (const std::optional<std::string>& bytes = *chunk) {
       seal_.add(*bytes);
     } else if (!std::exchange(is_sealed_, true)) {
-      piece = Piece(seal_.end());
+      chunk = Piece(seal_.end());
     }
-    return piece;
+    return chunk;
   }
 
   void mark_idle() {
@@ -78,10 +78,10 @@ class ClientSnapshots::Pieces final : public SnapshotPieces,
 void ClientSnapshots::open(replica::Output::Snapshot snapshot,
                            std::shared_ptr<const mvcc::Storage> storage) {
   const auto call = waiting_.extract(snapshot.number);
-  auto pieces = std::make_shared<Pieces>(*this, snapshot.number, std::move(snapshot.state),
+  auto chunks = std::make_shared<Pieces>(*this, snapshot.number, std::move(snapshot.state),
                                          std::move(storage));
-  open_.emplace(snapshot.number, pieces);
-  call.mapped()(std::move(pieces));
+  open_.emplace(snapshot.number, chunks);
+  call.mapped()(std::move(chunks));
 }
 
 void ClientSnapshots::refuse_waiting() {
@@ -95,8 +95,8 @@ void ClientSnapshots::close(std::uint64_t number) {
 void ClientSnapshots::close_idle(Instant now) {
   for (auto next = open_.begin(); next != open_.end();) {
     const auto [number, weak] = *next++;
-    const std::shared_ptr<Pieces> pieces = weak.lock();
-    if (pieces != nullptr && pieces->close_if_idle_since(now - idle_timeout_)) close(number);
+    const std::shared_ptr<Pieces> chunks = weak.lock();
+    if (chunks != nullptr && chunks->close_if_idle_since(now - idle_timeout_)) close(number);
   }
 }
 

@@ -32,7 +32,7 @@ CoreThread::CoreThread(Parts parts, OnFailure on_failure)
       replica_(std::move(parts.replica)),
       client_snapshots_(
           queue_, parts.snapshot_idle_timeout,
-          {[this](std::function<void()> work) { return run_on_answer_thread(std::move(work)); },
+          {[this](std::function<void()> work) { return run_on_response_thread(std::move(work)); },
            [this](std::uint64_t number) {
              if (!failure_) replica_->snapshot_ended(number, true);
            }}),
@@ -62,7 +62,7 @@ CoreThread::CoreThread(Parts parts, OnFailure on_failure)
                                                    post([this, number] { log_persisted(number); });
                                                  },
                                                  report_failure});
-  answer_thread_ = std::make_unique<WorkThread>();
+  response_thread_ = std::make_unique<WorkThread>();
   password_thread_ = std::make_unique<PasswordThread>(
       std::move(parts.passwords), [this](std::uint64_t number, std::optional<std::string> text) {
         post([this, number, text = std::move(text)] {
@@ -106,7 +106,7 @@ void CoreThread::connect_if_due() {
   const raft::ConfigState& members = replica_->raft().config();
   if (!later_links_ || members.voters.size() + members.learners.size() < 2) return;
   // Open the port on another thread, so that threads that wait for the core are not held up.
-  run_on_answer_thread([this, options = *std::exchange(later_links_, {})] {
+  run_on_response_thread([this, options = *std::exchange(later_links_, {})] {
     const Result<void> connected = connect(options, {});
     if (connected) return news_("there is another member: this one listens for it from now on");
     notice_("this member cannot listen for the other one, and has to be restarted: " +
@@ -130,7 +130,7 @@ void CoreThread::stop() {
   thread_.join();
   if (links_ != nullptr) links_->stop();
   links_.reset();
-  answer_thread_.reset();
+  response_thread_.reset();
   password_thread_.reset();
   // Stop the log thread first: the log must hold every entry that the store is about to commit.
   log_thread_.reset();
@@ -182,8 +182,8 @@ void CoreThread::collect_metrics(std::function<void(std::string)> done) {
   if (!posted) done("");
 }
 
-bool CoreThread::run_on_answer_thread(std::function<void()> work) {
-  return queue_.unless_closed([&] { answer_thread_->run_soon(std::move(work)); });
+bool CoreThread::run_on_response_thread(std::function<void()> work) {
+  return queue_.unless_closed([&] { response_thread_->run_soon(std::move(work)); });
 }
 
 void CoreThread::log_persisted(std::uint64_t number) {
@@ -344,7 +344,7 @@ void CoreThread::give_up_abandoned() {
 
 void CoreThread::tick(Instant now) {
   const bool was_behind = replica_->stall().is_behind;
-  if (links_ != nullptr) links_->report_pieces(*replica_);
+  if (links_ != nullptr) links_->report_chunks(*replica_);
   replica_->tick(now);
   // Streams end with `unhealthy`, because etcd's Go client then resumes its watches at another
   // member. After `no_leader` it would end them. The last tick of a stall ends the streams that
@@ -413,7 +413,7 @@ void CoreThread::answer(replica::Output& output) {
     free_slots_.push_back(answer.id);
     Done done = std::exchange(slots_[answer.id].done, nullptr);
     if (is_encoded_apart(answer, std::exchange(slots_[answer.id].room, nullptr))) {
-      answer_thread_->run_soon(
+      response_thread_->run_soon(
           [done = std::move(done), refusal = answer.refusal] { done(refusal); });
     } else {
       done(answer.refusal);

@@ -233,8 +233,8 @@ Result<void> DataDirectory::place_log(const std::string& elsewhere) const {
   if (error) return failed("cannot look at " + elsewhere, error);
   wal::PosixDisk disk;
   // Under AsDataOwner, root uses its own rights for a path in which no other user has a say.
-  const bool had_rights = use_capability(CAP_DAC_OVERRIDE, true);
-  if (foreign_part_of(target, /*is_link=*/false)) use_capability(CAP_DAC_OVERRIDE, had_rights);
+  const bool had_permissions = use_capability(CAP_DAC_OVERRIDE, true);
+  if (foreign_part_of(target, /*is_link=*/false)) use_capability(CAP_DAC_OVERRIDE, had_permissions);
   const Result<void> made = disk.make_directory(target);
   // Takes the first free name. Other directories may belong to another member, to a log that was
   // put aside, or to a start that failed.
@@ -243,7 +243,7 @@ Result<void> DataDirectory::place_log(const std::string& elsewhere) const {
     place = target / ("log-" + std::to_string(number));
     if (fs::create_directory(place, error) || error) break;
   }
-  use_capability(CAP_DAC_OVERRIDE, had_rights);
+  use_capability(CAP_DAC_OVERRIDE, had_permissions);
   if (!made) return made.error();
   if (error) return failed("cannot make " + place.string(), error);
   if (Result<void> named = write_synced(place / kOwnerFile, full_path(path_)); !named) return named;

@@ -45,7 +45,7 @@ replica::PeerAddress address_of(const NodeOptions& options, const std::vector<st
       if (!listens_at(options, ip, url->port) || (!is_local && std::ranges::none_of(own, is_it)))
         continue;
       address.reach =
-          std::max(address.reach, is_local ? Reach::from_this_machine : Reach::from_others);
+          std::max(address.reach, is_local ? Reach::from_this_host : Reach::from_others);
     }
   }
   return address;

@@ -59,7 +59,7 @@ class PeerLinks final : private transport::Events {
   // sent: a member that has asked for votes must not be described as one that is still founding.
   void note_standing(const replica::Replica& replica);
   // Tells the replica from whom pieces of long messages have arrived. Call it before each tick.
-  void report_pieces(replica::Replica& replica) const;
+  void report_chunks(replica::Replica& replica) const;
   void send(std::vector<replica::Output::PeerMessage> messages);
   void send_snapshot(replica::Output::Snapshot snapshot,
                      std::shared_ptr<const mvcc::Storage> storage);

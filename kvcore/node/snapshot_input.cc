@@ -23,7 +23,7 @@
 namespace conclave::server {
 namespace {
 
-constexpr std::size_t kInputPieceBytes = 1 << 20;
+constexpr std::size_t kInputChunkBytes = 1 << 20;
 constexpr std::size_t kBeginningBytes = 20;
 // How often a wait looks whether it is to stop.
 constexpr std::chrono::milliseconds kInputPollInterval{50};
@@ -146,14 +146,14 @@ Result<void> SnapshotInput::read_through(std::string_view step,
                                          const etcd_snapshot::ByteSink& sink) {
   begin_step(step);
   if (Result<void> taken = sink(beginning_); !taken) return taken;
-  std::string piece;
-  for (std::uint64_t offset = beginning_.size();; offset += piece.size()) {
-    piece.clear();
+  std::string chunk;
+  for (std::uint64_t offset = beginning_.size();; offset += chunk.size()) {
+    chunk.clear();
     Result<void> got =
-        size_ ? read(offset, std::min<std::uint64_t>(size() - offset, kInputPieceBytes), piece)
-              : read_pipe(kInputPieceBytes, piece);
-    if (!got || piece.empty()) return got;
-    if (Result<void> taken = sink(piece); !taken) return taken;
+        size_ ? read(offset, std::min<std::uint64_t>(size() - offset, kInputChunkBytes), chunk)
+              : read_pipe(kInputChunkBytes, chunk);
+    if (!got || chunk.empty()) return got;
+    if (Result<void> taken = sink(chunk); !taken) return taken;
   }
 }
 

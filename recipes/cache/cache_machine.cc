@@ -19,33 +19,33 @@ void CacheMachine::sync(Instant now, std::uint64_t number) {
   take_updates(now);
 }
 
-void CacheMachine::on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer) {
+void CacheMachine::on_get(Instant now, std::uint64_t request, const Result<GetResult>& response) {
   if (request >= kFirstRequest) {
-    if (request == request_) on_sync_read(now, answer);
+    if (request == request_) on_sync_read(now, response);
     return take_updates(now);
   }
   // A page has to arrive within a request's time, so its number of keys follows their size.
-  if (!answer) {
+  if (!response) {
     page_keys_ = std::max<std::int64_t>(page_keys_ / 4, 1);
-  } else if (!answer->kvs.empty()) {
+  } else if (!response->kvs.empty()) {
     std::int64_t bytes = 1;
-    for (const KeyValue& kv : answer->kvs) bytes += std::ssize(kv.key) + std::ssize(kv.value);
+    for (const KeyValue& kv : response->kvs) bytes += std::ssize(kv.key) + std::ssize(kv.value);
     page_keys_ =
-        std::clamp<std::int64_t>(kPageBytes * std::ssize(answer->kvs) / bytes, 1, kPageKeysMax);
+        std::clamp<std::int64_t>(kPageBytes * std::ssize(response->kvs) / bytes, 1, kPageKeysMax);
   }
-  FollowingMachine::on_get(now, request, answer);
+  FollowingMachine::on_get(now, request, response);
 }
 
-void CacheMachine::on_sync_read(Instant now, const Result<GetResult>& answer) {
+void CacheMachine::on_sync_read(Instant now, const Result<GetResult>& response) {
   if (!round_) return;
-  if (!answer) {
+  if (!response) {
     round_.reset();
     retry_at_ = now + backoff_.next();
-  } else if (answer->revision < round_->seen) {
+  } else if (response->revision < round_->seen) {
     follower_.reload(now);  // The store was wiped or restored.
   } else if (round_->goal != 0) {
-    round_->keys = *answer;
-  } else if (round_->goal = answer->revision; revision() < round_->goal) {
+    round_->keys = *response;
+  } else if (round_->goal = response->revision; revision() < round_->goal) {
     Get latest = range_;
     latest.limit = 1;
     latest.sort_order = SortOrder::descending;

@@ -38,7 +38,7 @@ class CacheMachine final : public machine::FollowingMachine<> {
   void sync(Instant now, std::uint64_t number);
   void on_cluster(Instant now, std::uint64_t id) { follower_.on_cluster(now, id); }
   // NOLINTNEXTLINE(bugprone-derived-method-shadowing-base-method): the driver knows this class
-  void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
+  void on_get(Instant now, std::uint64_t request, const Result<GetResult>& response);
   Instant timer() const { return std::min(follower_.timer(), retry_at_); }
   const State& state() const { return state_; }
 
@@ -55,7 +55,7 @@ class CacheMachine final : public machine::FollowingMachine<> {
   void take(Instant now, const machine::Loaded& loaded) override;
   void take(Instant now, const machine::Advanced& advanced) override;
   void take(Instant, const machine::FollowFailed&) override {}  // problem() has the error
-  void on_sync_read(Instant now, const Result<GetResult>& answer);
+  void on_sync_read(Instant now, const Result<GetResult>& response);
   void advance_sync(Instant now);
   std::int64_t revision() const { return std::max(state_.view.revision(), equal_at_); }
 

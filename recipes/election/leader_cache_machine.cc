@@ -34,8 +34,8 @@ void LeaderCacheMachine::on_cluster(Instant now, std::uint64_t cluster_id) {
 }
 
 void LeaderCacheMachine::on_get(Instant now, std::uint64_t request,
-                                const Result<GetResult>& answer) {
-  ranges_.at(request % 2).follower.on_get(now, request / 2, answer);
+                                const Result<GetResult>& response) {
+  ranges_.at(request % 2).follower.on_get(now, request / 2, response);
 }
 
 void LeaderCacheMachine::on_watch(Instant now, machine::WatchId id, const WatchNotice& notice) {
@@ -79,7 +79,7 @@ std::vector<LeaderCacheMachine::Action> LeaderCacheMachine::take_actions() {
   return actions;
 }
 
-bool LeaderCacheMachine::lacks_right_to_state() const {
+bool LeaderCacheMachine::lacks_permission_to_state() const {
   const std::optional<Error>& problem = ranges_.back().follower.problem();
   return ranges_.size() > 1 && problem && problem->reason == ErrorReason::missing_right;
 }
@@ -99,13 +99,13 @@ LeaderView LeaderCacheMachine::view() const {
     if (view.leader && view.leader->fence.revision < kv.create_revision) continue;
     view.leader = Leader{key, kv.value, {kv.create_revision}, kv.lease, kv.mod_revision};
   }
-  if (view.leader && &state != &queue && !state.keys.empty() && !lacks_right_to_state()) {
+  if (view.leader && &state != &queue && !state.keys.empty() && !lacks_permission_to_state()) {
     view.state = state_of(*view.leader, state.keys.begin()->second.value);
   }
   const auto is_current = [](const Range& one) {
     return one.is_watching && !one.follower.problem();
   };
-  view.current = is_current(queue) && (is_current(state) || lacks_right_to_state());
+  view.current = is_current(queue) && (is_current(state) || lacks_permission_to_state());
   const bool is_about_queue = queue.follower.problem().has_value();
   view.problem = (is_about_queue ? queue : state).follower.problem();
   if (view.problem && view.problem->reason == ErrorReason::missing_right) {
@@ -118,7 +118,7 @@ LeaderView LeaderCacheMachine::view() const {
 
 Instant LeaderCacheMachine::stale_at() const {
   Instant answered_at = ranges_.front().follower.answered_at();
-  if (!lacks_right_to_state())
+  if (!lacks_permission_to_state())
     answered_at = std::min(answered_at, ranges_.back().follower.answered_at());
   return answered_at + 2 * machine::FollowOptions().probe_interval;
 }

@@ -23,7 +23,7 @@ class LeaderCacheMachine {
 
   void start(Instant now);
   void on_cluster(Instant now, std::uint64_t cluster_id);
-  void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
+  void on_get(Instant now, std::uint64_t request, const Result<GetResult>& response);
   void on_watch(Instant now, machine::WatchId id, const WatchNotice& notice);
   void on_timer(Instant now);
   std::vector<Action> take_actions();
@@ -40,7 +40,7 @@ class LeaderCacheMachine {
     bool is_watching = false;
   };
 
-  bool lacks_right_to_state() const;
+  bool lacks_permission_to_state() const;
 
   std::string name_;
   std::string key_namespace_;

@@ -91,8 +91,8 @@ void async_publish(const std::shared_ptr<session::Claim>& turn, std::string stat
   auto start = [&store, guard, txn = state_write(guard, lease, next_counter(), std::move(state)),
                 deadline](const Handler<void>& finish) {
     machine::mark_own_thread(store.executor());
-    store.txn(txn, deadline, [&store, guard, finish](const Result<TxnResult>& answer) {
-      finish(outcome_of(answer, store, guard));
+    store.txn(txn, deadline, [&store, guard, finish](const Result<TxnResult>& response) {
+      finish(outcome_of(response, store, guard));
     });
   };
   call_with_handler<void>(executor, std::move(options.stop), Errc::unknown_outcome,

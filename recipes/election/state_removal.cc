@@ -28,19 +28,19 @@ class StateRemoval {
 
   void on_timer(Instant now) { send(now, {.success = {Get{.key = key_}, Get{.key = state_key_}}}); }
 
-  void on_txn(Instant now, std::uint64_t /*request*/, const Result<TxnResult>& answer) {
-    if (!answer) return on_error(now, answer.error());
-    if (!answer->succeeded) return try_later(now);
-    is_deleting_ ? finish() : on_read(now, *answer);
+  void on_txn(Instant now, std::uint64_t /*request*/, const Result<TxnResult>& response) {
+    if (!response) return on_error(now, response.error());
+    if (!response->succeeded) return try_later(now);
+    is_deleting_ ? finish() : on_read(now, *response);
   }
 
   Instant timer() const { return retry_at_; }
   std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
 
  private:
-  void on_read(Instant now, const TxnResult& answer) {
-    const KeyValue& own = key_at(answer, 0);
-    const KeyValue& state = key_at(answer, 1);
+  void on_read(Instant now, const TxnResult& response) {
+    const KeyValue& own = key_at(response, 0);
+    const KeyValue& state = key_at(response, 1);
     // If the leader's key is still on our lease or on that of a break, wait for its deletion.
     // Otherwise the election has been paused and the term continues, so keep the state.
     if (own.version != 0)

@@ -33,8 +33,8 @@ Result<HandOver> run_hand_over(Store& store, HandOverConfig config,
   config.drained_host = options.drained_host;
   config.key_namespace = store.key_namespace();
   config.deadline = options.deadline.value_or(Instant::max());
-  const auto warn = [&](const HandOverMachine::Fact& fact) {
-    if (options.on_warning) options.on_warning(std::get<HandOverWarning>(fact).text);
+  const auto warn = [&](const HandOverMachine::Fact& event) {
+    if (options.on_warning) options.on_warning(std::get<HandOverWarning>(event).text);
   };
   return machine::run_operation(store, std::make_shared<HandOverMachine>(std::move(config)),
                                 options.stop, options.deadline, warn, /*keeps_deadline=*/true);

@@ -25,7 +25,7 @@ constexpr std::int64_t kNamesPerPage = 5000;
 constexpr std::int64_t kValuesPerPage = 200;
 
 CandidateStatus candidate_status(Contender contender, const election::Entry& entry,
-                                 const election::Memory& memory, std::int64_t since_ms) {
+                                 const election::History& history, std::int64_t since_ms) {
   contender.ours = true;
   contender.info = entry.process;
   contender.info->label.clear();
@@ -42,15 +42,15 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   status.hook_error = entry.notes.hook_error;
   status.cannot_reach_leader = entry.notes.cannot_reach_leader;
   if (entry.candidate.empty()) return status;
-  const election::Term* last = memory.last_promoted();
-  const election::Rank mark = memory.leader_position();
+  const election::Term* last = history.last_promoted();
+  const election::Rank mark = history.leader_position();
   status.remembered = true;
   if (entry.settings.rank_changes) status.position = entry.position;
   // A record has no lease, and describes a candidate that is not running.
   status.is_position_stale = status.position && (entry.lease == 0 || entry.reading.is_missing);
   if (!status.is_position_stale) status.replay_lag = entry.provenance.replay_lag;
-  if (entry.follower.keeps_up && !status.is_position_stale && memory.vacant_after() == 0) {
-    status.priority = status.position = election::likely_position(memory, entry);
+  if (entry.follower.keeps_up && !status.is_position_stale && history.vacant_after() == 0) {
+    status.priority = status.position = election::likely_position(history, entry);
   }
   if (status.position && mark && !election::is_of_other_history(*last, entry)) {
     status.lag = election::lag_of(*status.position, *mark);
@@ -59,9 +59,9 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   status.copies = entry.copies;
   // Report a drop in the replication position as data loss only with --copies, or while failover is
   // paused. In the other cases, either the drop is allowed, or it already shows up as lag.
-  status.has_lost_data = entry.has_fallen_position() && (entry.copies != 0 || memory.pause);
+  status.has_lost_data = entry.has_fallen_position() && (entry.copies != 0 || history.pause);
   status.waiting = entry.wait_text;
-  status.in_sync = election::is_in_sync(memory, entry);
+  status.in_sync = election::is_in_sync(history, entry);
   status.follow_runs = entry.follow_runs();
   status.follow_fails = entry.follow_fails();
   status.never_leads = entry.settings.never_leads;
@@ -71,17 +71,18 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   return status;
 }
 
-CandidateStatus status_outside_queue(const election::Entry& entry, const election::Memory& memory) {
+CandidateStatus status_outside_queue(const election::Entry& entry,
+                                     const election::History& history) {
   Contender contender;
   contender.position = 0;
   contender.value = entry.process.label;
-  return candidate_status(std::move(contender), entry, memory, entry.process.since_ms);
+  return candidate_status(std::move(contender), entry, history, entry.process.since_ms);
 }
 
-std::vector<TermRecord> history_of(const election::Memory& memory) {
+std::vector<TermRecord> history_of(const election::History& history) {
   const auto shown =
-      static_cast<std::ptrdiff_t>(std::min(memory.terms.size(), election::Memory::kTermsMax));
-  std::vector<TermRecord> history(memory.terms.end() - shown, memory.terms.end());
+      static_cast<std::ptrdiff_t>(std::min(history.terms.size(), election::History::kTermsMax));
+  std::vector<TermRecord> history(history.terms.end() - shown, history.terms.end());
   for (TermRecord& term : history) {
     // A leader records the reason when its demotion begins, before the term has ended.
     if (term.ended_ms == 0) term.reason.clear();
@@ -106,24 +107,24 @@ std::int64_t copies_in(const election::Snapshot& snapshot) {
 }
 
 void add_leaders_copies(ElectionStatus& status, const election::Snapshot& snapshot,
-                        const election::Memory& memory) {
-  const election::Term* last = memory.last_promoted();
+                        const election::History& history) {
+  const election::Term* last = history.last_promoted();
   const auto record = snapshot.records.find(last != nullptr ? last->candidate : "");
   if (record == snapshot.records.end()) return;
   const election::Entry& leader = record->second;
   if (election::has_unreplicated_writes(leader)) status.unreplicated_on = leader.process.label;
   if (!status.leader_acts) return;
   // The service has the last word, unless it reports no number of copies, which is stored as 0.
-  status.is_alone = election::is_asked_to_go_alone(snapshot, memory) &&
-                    (leader.alone.confirmed_request != 0 || memory.pause) &&
+  status.is_alone = election::is_asked_to_go_alone(snapshot, history) &&
+                    (leader.alone.confirmed_request != 0 || history.pause) &&
                     leader.notes.copies < leader.copies;
   if (leader.notes.counts_acknowledgers) status.acknowledgers = leader.notes.acknowledgers;
 }
 
 void add_memory(ElectionStatus& status, const election::Snapshot& snapshot,
-                const election::Memory& memory) {
-  status.history = history_of(memory);
-  status.mark = memory.leader_position();
+                const election::History& history) {
+  status.history = history_of(history);
+  status.mark = history.leader_position();
   for (const auto* running : {&status.candidates, &status.aside}) {
     for (const CandidateStatus& candidate : *running) {
       if (candidate.max_lag && (!status.max_lag || candidate.max_lag < status.max_lag)) {
@@ -132,29 +133,29 @@ void add_memory(ElectionStatus& status, const election::Snapshot& snapshot,
     }
   }
   status.copies = copies_in(snapshot);
-  add_leaders_copies(status, snapshot, memory);
+  add_leaders_copies(status, snapshot, history);
   status.lacks_successor =
       status.copies != 0 && status.leader_acts &&
-      !election::Holders(memory, snapshot.records, status.copies).has_successor(snapshot);
+      !election::Holders(history, snapshot.records, status.copies).has_successor(snapshot);
   for (auto [candidate, record] : snapshot.records) {
     if (snapshot.entry_of(candidate) != nullptr) continue;
     record.set_reason(election::Reason::not_running);
     record.follower.hook = election::Entry::FollowHook::idle;
     record.wait_text.clear();
     record.notes = {};
-    status.absent.push_back(status_outside_queue(record, memory));
+    status.absent.push_back(status_outside_queue(record, history));
   }
-  if (!memory.pause) return;
-  PauseStatus pause{.since_ms = memory.pause->since_ms, .resuming = memory.pause->resuming};
-  if (const election::Term* term = memory.paused_term(); term != nullptr && !term->demoted) {
+  if (!history.pause) return;
+  PauseStatus pause{.since_ms = history.pause->since_ms, .resuming = history.pause->resuming};
+  if (const election::Term* term = history.paused_term(); term != nullptr && !term->demoted) {
     pause.leader = term->leader;
-    pause.leader_runs = snapshot.holder_of(memory.pause->key) != nullptr;
+    pause.leader_runs = snapshot.holder_of(history.pause->key) != nullptr;
   }
   status.pause = std::move(pause);
 }
 
 // The parts of an encoded MachineIdentity that stay the same across reboots.
-std::string machine_of(const election::Entry& entry) {
+std::string host_of(const election::Entry& entry) {
   const std::string& text = entry.runs_on;
   return text.substr(0, text.find('/')) + text.substr(text.rfind('/') + 1);
 }
@@ -163,7 +164,7 @@ void add_leaders_warnings(std::vector<std::string>& warnings, const election::En
                           const election::Snapshot& snapshot) {
   const auto is_clone = [&](const election::Entry* other) {
     return !leader.runs_on.empty() && !other->runs_on.empty() && !leader.candidate.empty() &&
-           other->candidate == leader.candidate && machine_of(*other) != machine_of(leader);
+           other->candidate == leader.candidate && host_of(*other) != host_of(leader);
   };
   if (std::ranges::any_of(snapshot.running(), is_clone)) {
     warnings.push_back("another machine has the same value and the host name " +
@@ -202,7 +203,7 @@ std::optional<FailsafeStatus> failsafe_status(const election::Snapshot& snapshot
   const auto lacks_mode = [](const election::Entry* one) { return one->failsafe.address.empty(); };
   if (std::ranges::all_of(snapshot.running(), lacks_mode)) return std::nullopt;
   const election::Place* leader = snapshot.acting_leader();
-  if (leader == nullptr || snapshot.memory.pause) return FailsafeStatus{};
+  if (leader == nullptr || snapshot.history.pause) return FailsafeStatus{};
   if (!leader->entry || lacks_mode(&*leader->entry)) {
     return FailsafeStatus{.obstacle = "its leader " + leader->label() + " has no --failsafe"};
   }
@@ -214,29 +215,30 @@ std::optional<FailsafeStatus> failsafe_status(const election::Snapshot& snapshot
 struct ElectionRead {
   GetResult queue;
   election::Snapshot snapshot;
-  election::Memory memory = snapshot.observe(snapshot.memory, session::wall_clock_ms());
+  election::History history = snapshot.observe(snapshot.history, session::wall_clock_ms());
 
   // Whether the candidates save their terms in the store. If they do not, the history is reported
   // as empty, without even the current term.
-  bool has_history() const { return snapshot.memory_revision != 0 || !snapshot.records.empty(); }
+  bool has_history() const { return snapshot.history_revision != 0 || !snapshot.records.empty(); }
 };
 
-// If `may_lack_right` is set and the user may read only the queue, the other keys are left out.
-Result<ElectionRead> read_election(Store& store, const std::string& name, bool may_lack_right) {
+// If `may_lack_permission` is set and the user may read only the queue, the other keys are left out.
+Result<ElectionRead> read_election(Store& store, const std::string& name,
+                                   bool may_lack_permission) {
   const election::Keys keys(name);
   const auto queue = session::read(store, session::read_queue(name, SortOrder::ascending, 0));
   if (!queue) return queue.error();
-  const session::ScopedOptionalRight optional(may_lack_right);
+  const session::ScopedOptionalRight optional(may_lack_permission);
   const auto read_up_to = [&](const std::string& end) {
     return session::read(store, {.key = keys.root, .range_end = end, .revision = queue->revision});
   };
   auto own = read_up_to(prefix_end(keys.root));
   // An observer may read all but the last key, which has the secret of the failsafe mode.
-  if (!own && own.error().code == Errc::permission_denied && may_lack_right)
+  if (!own && own.error().code == Errc::permission_denied && may_lack_permission)
     own = read_up_to(keys.roster);
   if (!own && own.error().code == Errc::compacted)
-    return read_election(store, name, may_lack_right);
-  if (!own && own.error().code == Errc::permission_denied && may_lack_right) own = GetResult{};
+    return read_election(store, name, may_lack_permission);
+  if (!own && own.error().code == Errc::permission_denied && may_lack_permission) own = GetResult{};
   if (!own) return own.error();
   return ElectionRead{*queue, election::Snapshot::of(keys, queue->revision, queue->kvs, own->kvs)};
 }
@@ -268,13 +270,13 @@ Result<std::set<std::string>> elections_among(Store& store, Get get, bool only_l
 // `force`, it fails if too few running candidates have that candidate's writes. It also records in
 // `memory` that the last term with possible writes had more replicas than will remain known.
 Result<void> release_holder(const ElectionRead& read, const election::Entry& record, bool force,
-                            election::Memory& memory) {
+                            election::History& history) {
   const election::Snapshot& snapshot = read.snapshot;
   const std::int64_t copies = copies_in(snapshot);
   if (copies == 0) return {};
-  const election::Holders holders(read.memory, snapshot.records, copies);
+  const election::Holders holders(read.history, snapshot.records, copies);
   if (!holders.includes(record)) return {};
-  memory.find(holders.deciding_term()->id)->had_more_holders = true;
+  history.find(holders.deciding_term()->id)->had_more_holders = true;
   // The stopped candidate counts as replaced only while there is a leader. Without a leader, we
   // cannot tell whether the running candidates have the latest acknowledged writes.
   const bool is_replaced =
@@ -288,11 +290,11 @@ Result<void> release_holder(const ElectionRead& read, const election::Entry& rec
 
 Result<int> forget_candidate(Store& store, const std::string& name, const std::string& value,
                              bool force) {
-  const Result<ElectionRead> read = read_election(store, name, /*may_lack_right=*/false);
+  const Result<ElectionRead> read = read_election(store, name, /*may_lack_permission=*/false);
   if (!read) return read.error();
   const election::Snapshot& snapshot = read->snapshot;
   const election::Keys keys(name);
-  election::Memory memory = read->memory;
+  election::History history = read->history;
   Txn txn;
   const election::CandidateName named = snapshot.resolve(value);
   bool is_running = false;
@@ -303,11 +305,11 @@ Result<int> forget_candidate(Store& store, const std::string& name, const std::s
       is_running = true;
       continue;
     }
-    if (!force && &record == election::undemoted_leader(memory, snapshot.records)) {
+    if (!force && &record == election::undemoted_leader(history, snapshot.records)) {
       return Error{Errc::refused, "the demotion of " + value +
                                       " has failed; stop its service, and then use --force"};
     }
-    const Result<void> released = release_holder(*read, record, force, memory);
+    const Result<void> released = release_holder(*read, record, force, history);
     if (!released) return released.error();
     txn.compares.push_back(modified_at(record.key, record.revision));
     txn.success.emplace_back(Delete{.key = record.key});
@@ -321,15 +323,15 @@ Result<int> forget_candidate(Store& store, const std::string& name, const std::s
                  value + " is running, or its lease has not expired yet; stop it first"};
   }
   if (count == 0) return Error{Errc::not_found, name + " remembers no candidate " + value};
-  txn.compares.push_back(modified_at(keys.memory, snapshot.memory_revision));
+  txn.compares.push_back(modified_at(keys.history, snapshot.history_revision));
   const bool is_idle =
-      snapshot.queue.empty() && snapshot.ineligible.empty() && !snapshot.memory.pause;
+      snapshot.queue.empty() && snapshot.ineligible.empty() && !snapshot.history.pause;
   if (is_idle && count == std::ssize(snapshot.records)) {
     for (const std::string& key : keys.lasting()) txn.success.emplace_back(Delete{.key = key});
   } else {
     // Save the term history too, because the key that we delete may hold the only copy of the last
     // leader's replication position.
-    txn.success.emplace_back(memory.put(keys.memory));
+    txn.success.emplace_back(history.put(keys.history));
   }
   const Result<TxnResult> done = session::commit(store, std::move(txn));
   if (!done) return done.error();
@@ -355,10 +357,10 @@ Result<std::vector<ElectionStatus>> statuses_of(Store& store, const std::set<std
 }  // namespace
 
 Result<ElectionStatus> Election::status(Store& store, const std::string& name) {
-  const Result<ElectionRead> read = read_election(store, name, /*may_lack_right=*/true);
+  const Result<ElectionRead> read = read_election(store, name, /*may_lack_permission=*/true);
   if (!read) return read.error();
   const election::Snapshot& snapshot = read->snapshot;
-  const election::Memory& memory = read->memory;
+  const election::History& history = read->history;
   QueueState state = session::queue_state(name, read->queue);
 
   ElectionStatus status{.name = name, .revision = snapshot.revision};
@@ -386,24 +388,24 @@ Result<ElectionStatus> Election::status(Store& store, const std::string& name) {
     const std::int64_t since_ms =
         i == 0 && snapshot.ready ? snapshot.ready->since_ms : entry->process.since_ms;
     status.candidates.push_back(
-        candidate_status(std::move(state.contenders[i]), *entry, memory, since_ms));
+        candidate_status(std::move(state.contenders[i]), *entry, history, since_ms));
     status.candidates.back().differences = differences_of(*entry);
     if (i == 0) add_leaders_warnings(status.candidates.back().warnings, *entry, snapshot);
   }
   status.aside.reserve(snapshot.ineligible.size());
   for (const election::Entry& entry : snapshot.ineligible) {
-    status.aside.push_back(status_outside_queue(entry, memory));
+    status.aside.push_back(status_outside_queue(entry, history));
     status.aside.back().differences = differences_of(entry);
   }
   status.failsafe = failsafe_status(snapshot);
-  if (read->has_history()) add_memory(status, snapshot, memory);
+  if (read->has_history()) add_memory(status, snapshot, history);
   return status;
 }
 
 Result<std::vector<TermRecord>> Election::history(Store& store, const std::string& name) {
-  const Result<ElectionRead> read = read_election(store, name, /*may_lack_right=*/false);
+  const Result<ElectionRead> read = read_election(store, name, /*may_lack_permission=*/false);
   if (!read) return read.error();
-  return read->has_history() ? history_of(read->memory) : std::vector<TermRecord>();
+  return read->has_history() ? history_of(read->history) : std::vector<TermRecord>();
 }
 
 Result<int> Election::forget(Store& store, const std::string& name, const std::string& value) {

@@ -15,14 +15,14 @@ constexpr Duration kLeftoversTtl = std::chrono::hours(1);
 constexpr Duration kLeftoversTimeout = std::chrono::seconds(1);
 
 bool is_disposable(const Snapshot& snapshot) {
-  const Memory& memory = snapshot.memory;
+  const History& history = snapshot.history;
   const auto has_data = [](const auto& record) {
     return record.second.settings.rank_changes || record.second.settings.must_follow;
   };
-  const auto owes_demotion = [&](const Term& term) { return memory.awaits_demotion(term); };
-  return snapshot.running().empty() && !memory.pause &&
+  const auto owes_demotion = [&](const Term& term) { return history.awaits_demotion(term); };
+  return snapshot.running().empty() && !history.pause &&
          std::ranges::none_of(snapshot.records, has_data) &&
-         std::ranges::none_of(memory.terms, owes_demotion);
+         std::ranges::none_of(history.terms, owes_demotion);
 }
 
 Txn moving_to(LeaseId lease, const std::vector<KeyValue>& kvs) {

@@ -19,7 +19,7 @@ namespace {
 using locks::TokenRequest;
 
 constexpr Duration kDetachTimeout = std::chrono::seconds(10);
-constexpr std::chrono::hours kLongestDetachedTtl(8760);
+constexpr std::chrono::hours kDetachedTtlMax(8760);
 
 // Derives the lease id from the key's name, so that we can find the lease after the key is deleted.
 LeaseId detached_lease_of(const Guard& held) {
@@ -51,7 +51,7 @@ Result<DetachedLock> detach_turn(const std::shared_ptr<session::Claim>& turn, Du
 
 Result<DetachedLock> acquire_detached(Session& session, const std::string& name,
                                       const DetachOptions& options, const AcquireOptions* wait) {
-  if (options.ttl < std::chrono::seconds(1) || options.ttl > kLongestDetachedTtl) {
+  if (options.ttl < std::chrono::seconds(1) || options.ttl > kDetachedTtlMax) {
     return Error{Errc::invalid_argument, "the TTL of a detached lock must be from 1 s to a year"};
   }
   std::vector<std::string> names = options.also;

@@ -59,20 +59,20 @@ class TokenMachine {
     read_keys(clocks.now);
   }
 
-  void on_get(Clocks clocks, std::uint64_t, const Result<GetResult>& answer) {
-    if (!answer) return on_error(clocks.now, answer.error());
+  void on_get(Clocks clocks, std::uint64_t, const Result<GetResult>& response) {
+    if (!response) return on_error(clocks.now, response.error());
     const std::string name = std::move(unread_.back());
     unread_.pop_back();
-    const bool held = !answer->kvs.empty() && answer->kvs.front().lease != 0 &&
-                      !session::is_broken(answer->kvs.front().value) &&
-                      answer->kvs.front().create_revision == request_.held.fence().revision;
+    const bool held = !response->kvs.empty() && response->kvs.front().lease != 0 &&
+                      !session::is_broken(response->kvs.front().value) &&
+                      response->kvs.front().create_revision == request_.held.fence().revision;
     if (name == name_) {
       if (!held) return finish(not_held());
-      unread_ = holder_info_in(answer->kvs.front()).names;
+      unread_ = holder_info_in(response->kvs.front()).names;
       std::erase(unread_, name_);
     }
     if (held) {
-      found_.push_back(answer->kvs.front());
+      found_.push_back(response->kvs.front());
     } else {
       missing_ = name;
     }
@@ -80,29 +80,29 @@ class TokenMachine {
     on_keys_read(clocks.now);
   }
 
-  void on_txn(Clocks clocks, std::uint64_t, const Result<TxnResult>& answer) {
-    if (!answer) return on_error(clocks.now, answer.error());
-    if (answer->succeeded) return finish(valid_until_);
+  void on_txn(Clocks clocks, std::uint64_t, const Result<TxnResult>& response) {
+    if (!response) return on_error(clocks.now, response.error());
+    if (response->succeeded) return finish(valid_until_);
     read_keys(clocks.now);
   }
 
-  void on_grant(Clocks clocks, const Result<Grant>& answer) {
+  void on_grant(Clocks clocks, const Result<Grant>& response) {
     // "Lease exists" means that an earlier attempt succeeded, since nobody else uses this lease id.
-    if (!answer && !machine::is_lease_taken(answer.error())) {
-      return on_error(clocks.now, answer.error());
+    if (!response && !machine::is_lease_taken(response.error())) {
+      return on_error(clocks.now, response.error());
     }
     granted_ = true;
     send(clocks.now, Step::write);
   }
 
-  void on_renew(Clocks clocks, const Result<Renewal>& answer) {
-    if (!answer) return on_error(clocks.now, answer.error());
-    finish(surely_alive_until(answer->sent_at, answer->ttl));
+  void on_renew(Clocks clocks, const Result<Renewal>& response) {
+    if (!response) return on_error(clocks.now, response.error());
+    finish(surely_alive_until(response->sent_at, response->ttl));
   }
 
-  void on_revoke(Clocks clocks, const Result<void>& answer) {
-    if (!answer && !(uncertain_ && answer.error().code == Errc::not_found)) {
-      return on_error(clocks.now, answer.error());
+  void on_revoke(Clocks clocks, const Result<void>& response) {
+    if (!response && !(uncertain_ && response.error().code == Errc::not_found)) {
+      return on_error(clocks.now, response.error());
     }
     if (missing_.empty()) return finish(clocks.now);
     finish(Error{Errc::not_held, "the lock " + missing_ +

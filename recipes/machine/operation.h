@@ -62,7 +62,7 @@ class OperationDriver final : public Driver<OperationDriver<Operation>> {
       : Base(store),
         operation_(std::move(operation)),
         on_end_(std::move(on_end)),
-        on_fact_(std::move(on_fact)) {}
+        on_event_(std::move(on_fact)) {}
 
   void start() {
     has_started_ = true;
@@ -83,18 +83,18 @@ class OperationDriver final : public Driver<OperationDriver<Operation>> {
   Clocks present() const {
     return {this->executor().now(), this->executor().wall_clock_ms(), this->store().cluster_id()};
   }
-  void report(Fact fact) {
-    if (auto* ended = std::get_if<Ended<Value>>(&fact)) {
+  void report(Fact event) {
+    if (auto* ended = std::get_if<Ended<Value>>(&event)) {
       this->stop();
       on_end_(std::move(ended->result));
-    } else if (on_fact_) {
-      on_fact_(std::move(fact));
+    } else if (on_event_) {
+      on_event_(std::move(event));
     }
   }
 
   std::shared_ptr<Operation> operation_;
   std::function<void(Result<Value>)> on_end_;
-  std::function<void(Fact)> on_fact_;
+  std::function<void(Fact)> on_event_;
   bool has_started_ = false;
 };
 
@@ -103,7 +103,7 @@ class OperationWait {
  public:
   using Fact = typename Operation::Fact;
   using Value = typename Operation::Value;
-  using OnFact = std::function<void(const Fact&)>;
+  using OnEvent = std::function<void(const Fact&)>;
 
   OperationWait(Store& store, std::shared_ptr<Operation> operation)
       : executor_(store.executor()),
@@ -112,17 +112,17 @@ class OperationWait {
             [inbox = inbox_](Result<Value> result) {
               inbox->push(Ended<Value>{std::move(result)});
             },
-            [inbox = inbox_](Fact fact) { inbox->push(std::move(fact)); })) {
+            [inbox = inbox_](Fact event) { inbox->push(std::move(event)); })) {
     executor_.post([driver = driver_, is_decided = is_start_decided_] {
       if (!is_decided->test_and_set()) driver->start();
     });
   }
 
   std::optional<Result<Value>> until(const std::stop_token& stop, std::optional<Instant> deadline,
-                                     const OnFact& on_fact) {
-    while (std::optional<Fact> fact = inbox_->pop(executor_, stop, deadline)) {
-      if (auto* ended = std::get_if<Ended<Value>>(&*fact)) return std::move(ended->result);
-      on_fact(*fact);
+                                     const OnEvent& on_fact) {
+    while (std::optional<Fact> event = inbox_->pop(executor_, stop, deadline)) {
+      if (auto* ended = std::get_if<Ended<Value>>(&*event)) return std::move(ended->result);
+      on_fact(*event);
     }
     return std::nullopt;
   }
@@ -132,7 +132,7 @@ class OperationWait {
   }
 
   // Waits for an operation that should end soon. Fails if the executor's thread does not respond.
-  Result<Value> until_end(bool cancelled, const OnFact& on_fact) {
+  Result<Value> until_end(bool cancelled, const OnEvent& on_fact) {
     // Allow extra time, because the operation may first wait for a request that is in flight.
     Patience patience(executor_, 3 * kRequestTimeout);
     for (std::optional<Duration> length = Duration(); length;

@@ -74,29 +74,29 @@ void PrefixFollower::read_page(Instant now) {
   actions_.emplace_back(SendGet{++request_, std::move(get), now + kRequestTimeout});
 }
 
-void PrefixFollower::on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer) {
+void PrefixFollower::on_get(Instant now, std::uint64_t request, const Result<GetResult>& response) {
   if (request != request_ || phase_ == Phase::ended) return;
-  if (phase_ != Phase::watching) return on_page(now, answer);
-  if (const auto sent = std::exchange(probe_, std::nullopt)) on_probe(now, *sent, answer);
+  if (phase_ != Phase::watching) return on_page(now, response);
+  if (const auto sent = std::exchange(probe_, std::nullopt)) on_probe(now, *sent, response);
 }
 
-void PrefixFollower::on_page(Instant now, const Result<GetResult>& answer) {
+void PrefixFollower::on_page(Instant now, const Result<GetResult>& response) {
   const bool resumes = phase_ == Phase::resuming;
-  if (!answer) {
-    if (revision_ != 0 && is_revision_gone(answer.error())) {
+  if (!response) {
+    if (revision_ != 0 && is_revision_gone(response.error())) {
       return resumes ? reload(now) : load_present(now);
     }
-    problem_ = answer.error();
-    return retry_or_end(now, answer.error());
+    problem_ = response.error();
+    return retry_or_end(now, response.error());
   }
   note_answer(now);
   backoff_.reset();
-  if (resumes && assumes_keys_ && answer->count != digest_.size()) return reload(now);
-  if (revision_ == 0) revision_ = answer->revision;
-  next_.kvs.append_range(answer->kvs);
-  if (answer->more && !answer->kvs.empty()) return read_page(now);
+  if (resumes && assumes_keys_ && response->count != digest_.size()) return reload(now);
+  if (revision_ == 0) revision_ = response->revision;
+  next_.kvs.append_range(response->kvs);
+  if (response->more && !response->kvs.empty()) return read_page(now);
   if (!resumes || !assumes_keys_) {
-    digest_.assign(next_.kvs, next_.kvs.empty() ? answer->count : std::ssize(next_.kvs));
+    digest_.assign(next_.kvs, next_.kvs.empty() ? response->count : std::ssize(next_.kvs));
   }
   next_.revision = revision_;
   next_.resumed = resumes;
@@ -188,19 +188,20 @@ void PrefixFollower::sample_if_due(Instant now) {
   send_probe(now, std::move(sample));
 }
 
-void PrefixFollower::on_probe(Instant now, const SentProbe& sent, const Result<GetResult>& answer) {
+void PrefixFollower::on_probe(Instant now, const SentProbe& sent,
+                              const Result<GetResult>& response) {
   schedule_probe(now);
-  if (!answer) {
-    if (is_future_revision(answer.error())) return reload(now);
-    if (answer.error().code == Errc::compacted) return;
-    problem_ = answer.error();
-    probe_at_ = now + refusal_.pause(now, answer.error(), kPauseAfterFailure);
+  if (!response) {
+    if (is_future_revision(response.error())) return reload(now);
+    if (response.error().code == Errc::compacted) return;
+    problem_ = response.error();
+    probe_at_ = now + refusal_.pause(now, response.error(), kPauseAfterFailure);
     return;
   }
   note_answer(sent.sent_at);
-  if (answer->revision < sent.revision) return reload(now);
+  if (response->revision < sent.revision) return reload(now);
   const bool is_of_present = sent.probe.get.revision == 0;
-  if (sent.probe.matches(*answer)) {
+  if (sent.probe.matches(*response)) {
     if (is_of_present && sent.probe.get.count_only) sample_if_due(now);
     return;
   }

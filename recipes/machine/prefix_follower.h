@@ -92,7 +92,7 @@ class PrefixFollower {
   // If the cluster id has changed, rereads the range and returns true. Calling this before each
   // response and watch event is optional, but detects a replaced cluster sooner.
   bool on_cluster(Instant now, std::uint64_t cluster_id);
-  void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
+  void on_get(Instant now, std::uint64_t request, const Result<GetResult>& response);
   void on_watch(Instant now, const WatchNotice& notice);
   void on_timer(Instant now);
   // Applies backpressure: stops the watch until resume() continues it from the same revision. If
@@ -129,7 +129,7 @@ class PrefixFollower {
   bool is_watching() const { return phase_ == Phase::watching && !paused_; }
   void read_page(Instant now);
   void load_present(Instant now);
-  void on_page(Instant now, const Result<GetResult>& answer);
+  void on_page(Instant now, const Result<GetResult>& response);
   void start_watch();
   void advance(const std::vector<Event>& events);
   void retry_or_end(Instant now, const Error& error);
@@ -137,7 +137,7 @@ class PrefixFollower {
   void schedule_probe(Instant now);
   void send_probe(Instant now, Probe probe);
   void sample_if_due(Instant now);
-  void on_probe(Instant now, const SentProbe& sent, const Result<GetResult>& answer);
+  void on_probe(Instant now, const SentProbe& sent, const Result<GetResult>& response);
 
   FollowOptions options_;
   Phase phase_;
@@ -175,8 +175,8 @@ class FollowingMachine {
     follower_.start(now);
     take_updates(now);
   }
-  void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer) {
-    follower_.on_get(now, request, answer);
+  void on_get(Instant now, std::uint64_t request, const Result<GetResult>& response) {
+    follower_.on_get(now, request, response);
     take_updates(now);
   }
   void on_watch(Instant now, const WatchNotice& notice) {

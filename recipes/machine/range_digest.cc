@@ -17,10 +17,10 @@ std::uint64_t checksum_of(std::string_view key, std::string_view value, std::int
 
 }  // namespace
 
-bool Probe::matches(const GetResult& answer) const {
+bool Probe::matches(const GetResult& response) const {
   std::uint64_t sum = 0;
-  for (const KeyValue& kv : answer.kvs) sum += checksum_of(kv.key, kv.value, kv.mod_revision);
-  return answer.count == count.value_or(answer.count) && (get.count_only || sum == checksum);
+  for (const KeyValue& kv : response.kvs) sum += checksum_of(kv.key, kv.value, kv.mod_revision);
+  return response.count == count.value_or(response.count) && (get.count_only || sum == checksum);
 }
 
 RangeDigest::RangeDigest(std::string key, std::string range_end, Detail detail)

@@ -25,7 +25,7 @@ struct Probe {
   std::uint64_t checksum = 0;           // the sum of the checksums of the expected keys
   std::size_t bytes = 0;                // the size of the expected keys and their values
 
-  bool matches(const GetResult& answer) const;
+  bool matches(const GetResult& response) const;
 };
 
 // Keeps a checksum of each key in a range, to detect that the store was wiped or restored. Cheaper

@@ -17,7 +17,7 @@ constexpr std::string_view kOwnLeaseField = "own_lease=1\n";
 // If revoking a lease takes longer than this, the lease is left to expire by itself.
 constexpr Duration kTimerRevokeTimeout = std::chrono::seconds(1);
 // The longest TTL that etcd grants.
-constexpr std::chrono::seconds kLongestTimer(9'000'000'000);
+constexpr std::chrono::seconds kTimerMax(9'000'000'000);
 // A placeholder until the timer's lease is granted. We and the server choose only positive ids.
 constexpr LeaseId kLeaseNotGranted = std::numeric_limits<LeaseId>::min();
 
@@ -30,17 +30,17 @@ std::chrono::milliseconds length_of_timer(std::string_view value) {
 // Returns Instant::max() if the value is malformed, so that only the lease's expiry ends the timer.
 Instant end_of_timer(std::string_view value, Instant first_seen) {
   const std::chrono::milliseconds length = length_of_timer(value);
-  if (length.count() <= 0 || length >= kLongestTimer) return Instant::max();
+  if (length.count() <= 0 || length >= kTimerMax) return Instant::max();
   return first_seen > Instant::max() - length ? Instant::max() : first_seen + length;
 }
 
-std::vector<LeaseId> leases_of_ended_timers(const TxnResult& answer) {
+std::vector<LeaseId> leases_of_ended_timers(const TxnResult& response) {
   std::vector<LeaseId> leases;
   const auto take = [&leases](const KeyValue& kv) {
     const bool is_timer = kv.lease != 0 && kv.value.starts_with(kTimerLengthField);
     if (is_timer && kv.value.ends_with(kOwnLeaseField)) leases.push_back(kv.lease);
   };
-  for (const OpResult& result : answer.results) {
+  for (const OpResult& result : response.results) {
     if (const auto* put = std::get_if<PutResult>(&result); put != nullptr && put->prev_kv) {
       take(*put->prev_kv);
     } else if (const auto* erased = std::get_if<DeleteResult>(&result)) {
@@ -52,14 +52,14 @@ std::vector<LeaseId> leases_of_ended_timers(const TxnResult& answer) {
 
 // Revokes the leases before calling `done`, because the process may exit once it has the response.
 void revoke_and_answer(Store& store, std::vector<LeaseId> leases, Instant deadline,
-                       Result<TxnResult> answer, const Store::Done<TxnResult>& done) {
-  if (leases.empty()) return done(std::move(answer));
+                       Result<TxnResult> response, const Store::Done<TxnResult>& done) {
+  if (leases.empty()) return done(std::move(response));
   const LeaseId lease = leases.back();
   leases.pop_back();
   store.revoke(
       lease, deadline,
-      [&store, leases = std::move(leases), deadline, answer = std::move(answer),
-       done](const Result<void>&) { revoke_and_answer(store, leases, deadline, answer, done); });
+      [&store, leases = std::move(leases), deadline, response = std::move(response),
+       done](const Result<void>&) { revoke_and_answer(store, leases, deadline, response, done); });
 }
 
 // Grants one lease for each distinct TTL of the timers in `txn`, and then sends `txn`. The function
@@ -73,17 +73,17 @@ void send_with_leases(Store& store, Txn txn, Instant deadline, std::vector<Lease
   if (!ttl) {
     return store.txn(
         std::move(txn), deadline,
-        [&store, granted = std::move(granted), done = std::move(done)](Result<TxnResult> answer) {
+        [&store, granted = std::move(granted), done = std::move(done)](Result<TxnResult> response) {
           // not_found may mean that a timer's short lease expired before the commit. Report a
           // retryable error instead, or the caller would think that its session's lease is lost.
-          if (!answer && answer.error().code == Errc::not_found && !granted.empty()) {
+          if (!response && response.error().code == Errc::not_found && !granted.empty()) {
             return done(Error{Errc::unavailable, "a timer ran out too soon"});
           }
           std::vector<LeaseId> unused;
-          if (answer) unused = answer->succeeded ? leases_of_ended_timers(*answer) : granted;
-          if (unused.empty()) return done(std::move(answer));
+          if (response) unused = response->succeeded ? leases_of_ended_timers(*response) : granted;
+          if (unused.empty()) return done(std::move(response));
           revoke_and_answer(store, std::move(unused), store.executor().now() + kTimerRevokeTimeout,
-                            std::move(answer), done);
+                            std::move(response), done);
         });
   }
   store.grant(*ttl, 0, deadline,
@@ -114,7 +114,7 @@ std::optional<std::chrono::seconds> missing_lease_ttl(const Op& op) {
   const Put* put = std::get_if<Put>(&op);
   if (put == nullptr || put->lease != kLeaseNotGranted) return std::nullopt;
   const auto ttl = std::chrono::ceil<std::chrono::seconds>(length_of_timer(put->value));
-  return std::clamp(ttl, std::chrono::seconds(1), kLongestTimer);
+  return std::clamp(ttl, std::chrono::seconds(1), kTimerMax);
 }
 
 void send_txn(Store& store, Txn txn, Instant deadline, Store::Done<TxnResult> done) {

@@ -30,15 +30,15 @@ class TxnLoop {
     if (is_writing_) is_in_doubt_ = true;
     fail(cancelled ? Error{Errc::cancelled, "the call was cancelled"} : last_error_);
   }
-  void on_txn(Clocks clocks, std::uint64_t, const Result<TxnResult>& answer) {
+  void on_txn(Clocks clocks, std::uint64_t, const Result<TxnResult>& response) {
     const bool was_write = std::exchange(is_writing_, false);
-    if (answer) {
+    if (response) {
       backoff_.reset();
-      on_answer(clocks, *answer);
+      on_answer(clocks, *response);
       if (!has_ended_) send(clocks);
       return;
     }
-    const Error& error = answer.error();
+    const Error& error = response.error();
     const bool is_transient = machine::is_transient(error.code);
     const bool is_full = is_store_full(error);
     if (was_write && is_transient && may_have_been_applied(error)) is_in_doubt_ = true;
@@ -63,7 +63,7 @@ class TxnLoop {
 
   // Returns the transaction to send next. It is called for each request and retry, until end().
   virtual Txn next(Clocks clocks) = 0;
-  virtual void on_answer(Clocks clocks, const TxnResult& answer) = 0;
+  virtual void on_answer(Clocks clocks, const TxnResult& response) = 0;
   // Returns whether to retry after a "store full" error. The write may have been applied anyway.
   virtual bool goes_on_when_full(const Error& /*refusal*/) { return false; }
   // Returns whether to retry with a smaller transaction after a "too many operations" error.

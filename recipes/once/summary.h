@@ -118,8 +118,8 @@ inline void add_missed_periods(summary::Summary& out, const std::string& name,
 // stops starting. It is only a notice, since a longer period may be meant as a fallback.
 inline void add_skipped_start(summary::Summary& out, const once::SkippedStart& start,
                               std::int64_t now_ms) {
-  constexpr std::int64_t kLongestMs = 8 * 86'400'000LL;
-  const std::int64_t shown_ms = std::min(start.every_ms + (start.every_ms / 2), kLongestMs);
+  constexpr std::int64_t kMillisecondsMax = 8 * 86'400'000LL;
+  const std::int64_t shown_ms = std::min(start.every_ms + (start.every_ms / 2), kMillisecondsMax);
   const bool has_run = std::ranges::any_of(out.as<JobRecord>().runs, [&](const JobRun& run) {
     return run.number > start.run_number && run.every_ms == start.every_ms;
   });

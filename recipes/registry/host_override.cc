@@ -71,9 +71,10 @@ Result<void> edit_override(Store& store, const std::string& key, const OverrideE
     const KeyValue kv = before->kvs.empty() ? KeyValue{.key = key} : before->kvs.front();
     const std::string value = edit(kv);
     if (value == kv.value) return {};
-    const Result<TxnResult> answer = session::commit(store, registry::replace_override(kv, value));
-    if (!answer) return answer.error();
-    if (answer->succeeded) return {};
+    const Result<TxnResult> response =
+        session::commit(store, registry::replace_override(kv, value));
+    if (!response) return response.error();
+    if (response->succeeded) return {};
   }
 }
 
@@ -97,7 +98,7 @@ Result<void> edit_missing(Store& store, const std::string& host, const OverrideE
   for (const auto& [service, addresses] : report.missing) {
     for (const auto& [id, address] : addresses) {
       const bool is_named = is_among(also, {.service = service, .id = id});
-      if (id == "leader" || (machine_of({.address = address}) != host && !is_named)) continue;
+      if (id == "leader" || (host_of({.address = address}) != host && !is_named)) continue;
       const auto returned = session::read(store, {.key = registry::instance_key(service, id)});
       if (!returned) return returned.error();
       if (!returned->kvs.empty()) continue;
@@ -140,7 +141,7 @@ Result<void> undrain_candidates(Store& store, const OverrideEdit& clear,
 
 }  // namespace
 
-std::string machine_of(const Instance& instance) {
+std::string host_of(const Instance& instance) {
   const Result<HostPort> at = parse_host_port(instance.address);
   return at ? registry::canonical_host(at->host) : std::string();
 }

@@ -32,7 +32,7 @@ struct InstanceName {
 };
 
 // Returns the host part of the instance's address, normalized for comparison. Does not block.
-std::string machine_of(const Instance& instance);
+std::string host_of(const Instance& instance);
 
 // Calls Registry::decide() for each instance whose address has this host, and returns them all.
 // `also` names the instances that the host has at its other addresses.

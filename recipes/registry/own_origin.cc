@@ -20,7 +20,7 @@ bool is_own_host(const std::string& host) {
 Origin own_origin(const Instance& instance) {
   const auto external = instance.metadata.find("external");
   if (external != instance.metadata.end() && external->second == "true") return {};
-  return {own_fingerprint(), is_own_host(machine_of(instance)), own_host_name()};
+  return {own_fingerprint(), is_own_host(host_of(instance)), own_host_name()};
 }
 
 }  // namespace conclave::registry

@@ -61,22 +61,22 @@ class PresenceMachine {
     const Get all{prefix_, prefix_end(prefix_), /*limit=*/keys_ * 9 / 8 + kFewKeys};
     send(now, {.success = {Get{key_}, counts_later_ ? Get{key_} : all}});
   }
-  void on_grant(Instant now, const Result<Grant>& answer) {
+  void on_grant(Instant now, const Result<Grant>& response) {
     if (incarnation_ == Incarnation()) return;
-    if (!answer && !machine::is_lease_taken(answer.error())) return retry(now);
+    if (!response && !machine::is_lease_taken(response.error())) return retry(now);
     has_lease_ = true;
     next_at_ = now;
-    renew_at_ = answer ? now + kRenewal : now;
+    renew_at_ = response ? now + kRenewal : now;
   }
-  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
+  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response) {
     if (request != request_) return;
-    if (!answer && answer.error().code == Errc::permission_denied) {
+    if (!response && response.error().code == Errc::permission_denied) {
       expect_refusal();  // a role that covers only this instance's own keys does without a record
       is_refused_ = true;
       return remove(now);
     }
-    if (!answer || !answer->succeeded) return retry(now);
-    answer->results.size() == 2 ? on_read(now, *answer) : count_later(now);
+    if (!response || !response->succeeded) return retry(now);
+    response->results.size() == 2 ? on_read(now, *response) : count_later(now);
   }
   void on_watch(Instant now, const WatchNotice& notice) {
     using enum WatchNotice::Kind;

@@ -13,11 +13,11 @@ namespace conclave {
 namespace {
 
 // Limits each list in a plan, because every host reads and evaluates the whole plan.
-constexpr std::size_t kLongestPlanList = 100;
+constexpr std::size_t kPlanListMax = 100;
 // The host list is written in one transaction, and etcd limits a request to 1.5 MiB by default.
-constexpr std::size_t kLargestHostListBytes = 1'400'000;
-constexpr std::int64_t kLargestWave = 1'000'000'000;
-constexpr std::chrono::hours kLongestPlanTime(100 * 8760);
+constexpr std::size_t kHostListBytesMax = 1'400'000;
+constexpr std::int64_t kWaveMax = 1'000'000'000;
+constexpr std::chrono::hours kPlanTimeMax(100 * 8760);
 
 Error bad_plan(std::string why) {
   return {Errc::invalid_argument, std::move(why)};
@@ -30,7 +30,7 @@ Error lacks_fleet(const std::string& flag, const Share& share) {
 
 Result<void> check_waves(const RolloutPlan& plan) {
   for (const Share& wave : plan.waves) {
-    if (wave.value < 1 || wave.value > (wave.percent ? 100 : kLargestWave)) {
+    if (wave.value < 1 || wave.value > (wave.percent ? 100 : kWaveMax)) {
       return bad_plan("the wave " + wave.text() + " must be from 1 host to 100%");
     }
     if (wave.percent && wave.value < 100 && plan.fleet == 0) return lacks_fleet("--waves", wave);
@@ -61,15 +61,15 @@ Result<void> check_canaries(const RolloutPlan& plan) {
 }
 
 Result<void> check_keep_up(const RolloutPlan& plan) {
-  if (plan.keep_up.size() > rollout::kMostKeptServices) {
-    return bad_plan(formatted("a plan keeps up at most {} services", rollout::kMostKeptServices));
+  if (plan.keep_up.size() > rollout::kKeptServicesMax) {
+    return bad_plan(formatted("a plan keeps up at most {} services", rollout::kKeptServicesMax));
   }
   std::set<std::string_view> seen;
   for (const auto& [service, instances] : plan.keep_up) {
     if (Result<void> good = session::check_part("a service to keep up", service); !good)
       return good;
     if (!seen.insert(service).second) return bad_plan("the service " + service + " is named twice");
-    if (instances < 1 || instances > kLargestWave) {
+    if (instances < 1 || instances > kWaveMax) {
       return bad_plan("the instances of " + service + " to keep up must be from 1 to a billion");
     }
   }
@@ -86,9 +86,9 @@ Result<void> check_listed_hosts(const RolloutPlan& plan) {
     if (!seen.insert(id).second) return bad_plan("the host " + id + " is listed twice");
     bytes += id.size() + zone.size() + 2;
   }
-  if (bytes <= kLargestHostListBytes) return {};
+  if (bytes <= kHostListBytesMax) return {};
   return bad_plan("the list of hosts has " + std::to_string(bytes) + " bytes, but at most " +
-                  std::to_string(kLargestHostListBytes) + " fit: split the fleet into rollouts");
+                  std::to_string(kHostListBytesMax) + " fit: split the fleet into rollouts");
 }
 
 }  // namespace
@@ -122,7 +122,7 @@ Result<void> RolloutPlan::check(std::int64_t now_ms) const {
     return good;
   }
   for (const auto& [what, time] : {std::pair("soak", soak), std::pair("deadline", deadline)}) {
-    if (time.count() < 0 || time > kLongestPlanTime) {
+    if (time.count() < 0 || time > kPlanTimeMax) {
       return bad_plan(std::string(what) + " must be from 0 to a hundred years");
     }
   }
@@ -135,8 +135,8 @@ Result<void> RolloutPlan::check(std::int64_t now_ms) const {
   for (const auto& [what, count] :
        {std::pair("waves", waves.size()), std::pair("canaries", canaries.size()),
         std::pair("windows", windows.size()), std::pair("blackouts", blackouts.size())}) {
-    if (count > kLongestPlanList) {
-      return bad_plan(formatted("a plan has at most {} {}", kLongestPlanList, what));
+    if (count > kPlanListMax) {
+      return bad_plan(formatted("a plan has at most {} {}", kPlanListMax, what));
     }
   }
   if (Result<void> good = check_waves(*this); !good) return good;

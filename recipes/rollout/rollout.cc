@@ -37,8 +37,8 @@ namespace conclave {
 namespace {
 
 constexpr std::chrono::seconds kTryTimeout(5);
-constexpr std::chrono::seconds kSkipAnswerTime(5);  // a host reads its permit every second
-constexpr int kMostConflicts = 100;
+constexpr std::chrono::seconds kSkipResponseTime(5);  // a host reads its permit every second
+constexpr int kConflictsMax = 100;
 constexpr const char* kStartEvent = "start";
 
 using rollout::Holder;
@@ -106,7 +106,7 @@ Result<Snapshot> read_snapshot(Store& store, const Keys& keys, SeenTimers& timer
 Result<void> edit(Store& store, const Keys& keys, SeenTimers& timers, const RolloutOrder& order,
                   const std::function<Result<Edit>(const Snapshot&, std::int64_t)>& make,
                   std::int64_t* counted = nullptr, bool is_brief = false) {
-  for (int conflicts = 0; conflicts < kMostConflicts;) {
+  for (int conflicts = 0; conflicts < kConflictsMax;) {
     const Result<Snapshot> snapshot = read_snapshot(store, keys, timers, order, is_brief);
     if (!snapshot) return snapshot.error();
     Result<Edit> made = make(*snapshot, store.executor().wall_clock_ms());
@@ -166,7 +166,7 @@ Result<void> carry_out(Store& store, const Keys& keys, SeenTimers& timers,
 // permit of a host that stays silent.
 Result<void> await_skipped_host(Store& store, const Keys& keys, SeenTimers& timers,
                                 const RolloutOrder& order) {
-  const Instant deadline = store.executor().now() + kSkipAnswerTime;
+  const Instant deadline = store.executor().now() + kSkipResponseTime;
   for (;; sleep_for(std::chrono::milliseconds(100), std::stop_token())) {
     bool waits = false;
     const auto make = [&](const Snapshot& snapshot, std::int64_t now_ms) -> Result<Edit> {

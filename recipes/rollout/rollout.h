@@ -100,7 +100,7 @@ struct RolloutAdmission {
   std::int64_t recheck = 0;  // If not 0, the host must check its health now. See RolloutRecheck.
   // True if another machine has already finished the upgrade under the same host id. If `permit` is
   // set too, the caller's machine was treated as a new installation.
-  bool done_as_other_machine = false;
+  bool done_as_other_host = false;
   // True if the host has yet to upgrade, but got no permit because its request set `rechecks_only`.
   bool is_due = false;
 };

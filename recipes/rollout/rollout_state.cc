@@ -27,7 +27,7 @@ namespace {
 using ShownState = RolloutHost::State;
 
 // The end of a rollout is not estimated if it lies more than this many maintenance windows ahead.
-constexpr int kMostWindowsAhead = 2000;
+constexpr int kWindowsAheadMax = 2000;
 // How long a host has to repeat its health check after a wave, if the plan has no deadline. This
 // exceeds the 10 minutes of the systemd timer, because some hosts check only when that timer fires.
 constexpr std::chrono::milliseconds kUsualRecheckTime = std::chrono::minutes(15);
@@ -128,8 +128,8 @@ void add_waiters(HostTable& table, const Keys& keys, const std::vector<KeyValue>
     if (host.state != ShownState::due) continue;
     host.zone = std::move(waiter.zone);
     if (!waits) continue;
-    table.aliases.add(KnownMachine::of(waiter.drain_host, waiter.drain_aliases, waiter.fingerprint,
-                                       waiter.drain_names));
+    table.aliases.add(LocatedHost::of(waiter.drain_host, waiter.drain_aliases, waiter.fingerprint,
+                                      waiter.drain_names));
     if (!note) table.drain_hosts[waiter.id] = std::move(waiter.drain_host);
     host.state = ShownState::waiting;
     host.since_ms = waiter.since_ms;
@@ -157,7 +157,7 @@ void add_holders(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms
     host.since_ms = holder.since_ms;
     host.deadline_ms = holder.deadline_ms;
     host.address = holder.address;
-    table.aliases.add(KnownMachine::of_permit(holder));
+    table.aliases.add(LocatedHost::of_permit(holder));
     table.drain_hosts[holder.id] = holder.drain_host;
   }
 }
@@ -365,7 +365,7 @@ std::int64_t after_runs(const Windows& windows, std::int64_t time_ms, std::int64
   if (rounds > kCenturyMs / took_ms) return 0;
   for (int spans = 0; rounds > 0; ++spans) {
     const Windows::Span span = windows.at(time_ms);
-    if (spans == kMostWindowsAhead || (!span.open && span.until_ms == 0)) return 0;
+    if (spans == kWindowsAheadMax || (!span.open && span.until_ms == 0)) return 0;
     if (!span.open) {
       time_ms = span.until_ms;
       continue;

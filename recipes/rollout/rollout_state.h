@@ -18,9 +18,9 @@ namespace conclave {
 enum class RolloutReason : std::uint8_t {
   // These refusals are final: waiting does not help.
   no_plan,
-  not_standing,   // The request set `standing_only`, but the plan has a version.
-  other_machine,  // Another machine with the same host id holds the permit.
-  done,           // The host has already installed this version.
+  not_standing,  // The request set `standing_only`, but the plan has a version.
+  other_host,    // Another machine with the same host id holds the permit.
+  done,          // The host has already installed this version.
   skipped,
   failed,  // The host has failed, and no operator has asked for a retry.
   aborted,
@@ -63,7 +63,7 @@ constexpr RefusalKind kind_of(RolloutReason reason) {
   switch (reason) {
     case no_plan:
     case not_standing:
-    case other_machine:
+    case other_host:
     case done:
     case skipped:
     case failed:

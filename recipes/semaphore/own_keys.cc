@@ -23,10 +23,10 @@ void OwnKeys::note_error(Request::Kind request, const Error& error) {
   if (machine::is_transient(error.code)) may_arrive_late_ = true;
 }
 
-void OwnKeys::note_response(Request::Kind request, const Result<TxnResult>& answer) {
-  if (!answer) return note_error(request, answer.error());
-  if (!answer->succeeded) return;
-  if (request == Request::Kind::admission) return note_admitted(answer->revision);
+void OwnKeys::note_response(Request::Kind request, const Result<TxnResult>& response) {
+  if (!response) return note_error(request, response.error());
+  if (!response->succeeded) return;
+  if (request == Request::Kind::admission) return note_admitted(response->revision);
   note_queued();
 }
 

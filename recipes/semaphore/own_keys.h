@@ -20,7 +20,7 @@ class OwnKeys {
   void note_queued() { queued_ = true; }
   void note_admitted(std::int64_t revision);
   void note_error(Request::Kind request, const Error& error);
-  void note_response(Request::Kind request, const Result<TxnResult>& answer);
+  void note_response(Request::Kind request, const Result<TxnResult>& response);
 
   bool is_queued() const { return queued_; }
   bool is_own_holder(const KeyValue& kv) const { return kv.create_revision == holder_revision_; }

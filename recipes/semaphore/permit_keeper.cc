@@ -23,31 +23,31 @@ void PermitKeeper::read(Instant now) {
 }
 
 void PermitKeeper::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
-                          const Result<TxnResult>& answer) {
+                          const Result<TxnResult>& response) {
   if (ended_) return;
   const Request request = std::exchange(pending_, Request::none);
-  if (!answer) {
-    if (request == Request::result && machine::may_have_been_applied(answer.error())) {
+  if (!response) {
+    if (request == Request::result && machine::may_have_been_applied(response.error())) {
       result_in_doubt_ = true;
     }
     const bool is_denied =
-        request == Request::reinstatement && answer.error().code == Errc::permission_denied;
+        request == Request::reinstatement && response.error().code == Errc::permission_denied;
     if (is_denied && !std::exchange(was_denied_, true)) return read(clocks.now);
-    return on_error(clocks.now, answer.error());
+    return on_error(clocks.now, response.error());
   }
-  if (request == Request::read) return decide(clocks, *answer);
+  if (request == Request::read) return decide(clocks, *response);
   end_outage();
-  if (!answer->succeeded) return read(clocks.now);
+  if (!response->succeeded) return read(clocks.now);
   if (request == Request::result) {
     return end(revoked_ ? Error{Errc::not_held, why_revoked()} : Result<void>());
   }
   if (request == Request::reinstatement) report(Reinstated{});
-  if (request == Request::update) on_updated(answer->revision);
+  if (request == Request::update) on_updated(response->revision);
   read(clocks.now);
 }
 
-void PermitKeeper::decide(machine::Clocks clocks, const TxnResult& answer) {
-  const Result<Evidence> evidence = take_snapshot(clocks, answer);
+void PermitKeeper::decide(machine::Clocks clocks, const TxnResult& response) {
+  const Result<Evidence> evidence = take_snapshot(clocks, response);
   if (!evidence) return on_error(clocks.now, evidence.error());
   revoked_ = !evidence->held && evidence->receipt;
   if (evidence->held) return on_held(clocks);

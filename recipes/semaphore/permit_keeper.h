@@ -59,7 +59,7 @@ class PermitKeeper {
 
   void start(machine::Clocks clocks) { read(clocks.now); }
   void give_up(machine::Clocks clocks, bool cancelled);
-  void on_txn(machine::Clocks clocks, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_txn(machine::Clocks clocks, std::uint64_t request, const Result<TxnResult>& response);
   void on_watch(machine::Clocks clocks, const WatchNotice& notice);
   void on_timer(machine::Clocks clocks);
 
@@ -89,7 +89,7 @@ class PermitKeeper {
 
   virtual Txn read_request() const = 0;
   // Parses the response to read_request(). The subclass keeps the result for the functions below.
-  virtual Result<Evidence> take_snapshot(machine::Clocks clocks, const TxnResult& answer) = 0;
+  virtual Result<Evidence> take_snapshot(machine::Clocks clocks, const TxnResult& response) = 0;
   // on_held() and reinstate() must call send(), wait() or end(), or the keeper would stall.
   virtual void on_held(machine::Clocks clocks) = 0;
   virtual void reinstate(machine::Clocks clocks) = 0;
@@ -103,7 +103,7 @@ class PermitKeeper {
   void send(Instant now, Request request, Txn txn);
   // Reads the store again after kPollInterval, or at once if `key` is deleted after `revision`.
   void wait(Instant now, const std::string& key, std::int64_t revision);
-  void report(Fact fact) { actions_.emplace_back(std::move(fact)); }
+  void report(Fact event) { actions_.emplace_back(std::move(event)); }
   void end(Result<void> result);
 
   Goal goal() const { return goal_; }
@@ -116,7 +116,7 @@ class PermitKeeper {
 
  private:
   void read(Instant now);
-  void decide(machine::Clocks clocks, const TxnResult& answer);
+  void decide(machine::Clocks clocks, const TxnResult& response);
   void on_error(Instant now, const Error& error);
   void end_outage();
 

@@ -23,7 +23,7 @@ bool PermitWatches::leave_fast_path_if_due(Instant now) {
 
 void PermitWatches::watch_ahead(const Reading& seen, const Obstacle& obstacle) {
   constexpr std::int64_t kShortQueueWaiters = 3;
-  constexpr std::int64_t kMostBatchesAhead = 6;
+  constexpr std::int64_t kBatchesAheadMax = 6;
   if (obstacle.key.empty()) return stop(kAhead);
   // The holder with our id may be a reservation that becomes a durable permit.
   Watch ahead{.key = obstacle.key, .no_put = obstacle.kind != Obstacle::Kind::holder_of_same_id};
@@ -36,7 +36,7 @@ void PermitWatches::watch_ahead(const Reading& seen, const Obstacle& obstacle) {
     // The session's watch of the whole queue fires for every admission. Use it only if we are near
     // the front of the queue.
     const std::int64_t batch = config_.cache->batch_size;
-    if (batch > 1 && seen.older_count <= kMostBatchesAhead * batch) shares_queue_watch = true;
+    if (batch > 1 && seen.older_count <= kBatchesAheadMax * batch) shares_queue_watch = true;
   }
   // In a long queue, open our own watch. The session's watch would wake us for unrelated keys.
   const bool is_long_queue = seen.older_count > kShortQueueWaiters && !shares_queue_watch;
@@ -93,14 +93,14 @@ const Event* PermitWatches::find_event(WatchId id, const WatchNotice& notice, Ev
 void PermitWatches::watch_all(Instant now, const Reading& seen, const Obstacle& obstacle,
                               bool may_be_at_gate) {
   constexpr WatchId kLimit{2}, kGateKey{3}, kTimers{4};
-  constexpr Duration kLongestUnwatchedLimit = std::chrono::milliseconds(100);
+  constexpr Duration kUnwatchedLimitMax = std::chrono::milliseconds(100);
   const auto watch_if = [&](bool is_needed, WatchId id, Watch wanted) {
     is_needed ? watch(id, std::move(wanted), seen.revision) : stop(id);
   };
   const bool all = mode_ == Mode::all_own_watches;
   const bool needs_limit = obstacle.kind == Obstacle::Kind::limit;
   // Switch to Mode::all_own_watches soon, because only that mode notices a raised limit.
-  if (needs_limit && !all) fast_path_end_ = std::min(fast_path_end_, now + kLongestUnwatchedLimit);
+  if (needs_limit && !all) fast_path_end_ = std::min(fast_path_end_, now + kUnwatchedLimitMax);
   watch_ahead(seen, obstacle);
   if (all && seen.level != Level::outside) {
     watch(kOwnKey, {.key = requests_.waiter_key(seen.level)}, seen.revision);

@@ -168,9 +168,9 @@ void ReleaseShortcut::arm(const Reading& seen, const StoredLimit& limit) {
 
 std::optional<Request> ReleaseShortcut::admit(const WatchNotice& notice, std::int64_t now_ms) {
   // Limits the size of the transaction: each release adds a compare, and etcd allows only 128.
-  constexpr std::size_t kMostReleases = 32;
+  constexpr std::size_t kReleasesMax = 32;
   std::optional<Reading> seen = std::exchange(seen_, std::nullopt);
-  if (!seen || !seen->limit || notice.events.size() > kMostReleases) return std::nullopt;
+  if (!seen || !seen->limit || notice.events.size() > kReleasesMax) return std::nullopt;
   std::set<std::string>& released = seen->released;
   for (const Event& event : notice.events) {
     const bool is_of_holder = event.kv.key.starts_with(requests_.keys().holders);

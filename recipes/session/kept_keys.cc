@@ -44,8 +44,8 @@ void KeptKeys::write(const std::shared_ptr<Wish>& wish, LeaseId lease) {
       txn.compares = {{.key = wish->key, .target = Compare::Target::lease, .number = lease}};
     }
     txn = order_.ordered(std::move(txn), wish->key);
-    const auto answered = [this, wish, lease, txn](const Result<TxnResult>& answer) {
-      if (goes_on(wish, lease)) on_answer(wish, lease, txn, answer);
+    const auto answered = [this, wish, lease, txn](const Result<TxnResult>& response) {
+      if (goes_on(wish, lease)) on_answer(wish, lease, txn, response);
       gate_.leave();
     };
     session_->store().txn(txn, session_->executor().now() + kRequestTimeout,
@@ -54,15 +54,15 @@ void KeptKeys::write(const std::shared_ptr<Wish>& wish, LeaseId lease) {
 }
 
 void KeptKeys::on_answer(const std::shared_ptr<Wish>& wish, LeaseId lease, const Txn& sent,
-                         const Result<TxnResult>& answer) {
-  if (answer) {
-    if (order_.needs_repeat(sent, *answer)) return write(wish, lease);
+                         const Result<TxnResult>& response) {
+  if (response) {
+    if (order_.needs_repeat(sent, *response)) return write(wish, lease);
     wish->stored = wish->value;
     return settle(*wish, {});
   }
   Executor& executor = session_->executor();
   // not_found means that the lease is gone, which the session is about to learn.
-  const Error& error = answer.error();
+  const Error& error = response.error();
   const bool may_pass = machine::is_transient(error.code) || error.code == Errc::not_found;
   // A refused value is given up only if its caller can be told. The former one then counts again.
   if (!may_pass && wish->done && executor.now() < wish->deadline) {

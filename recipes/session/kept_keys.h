@@ -38,7 +38,7 @@ class KeptKeys : public std::enable_shared_from_this<KeptKeys> {
 
   void write(const std::shared_ptr<Wish>& wish, LeaseId lease);
   void on_answer(const std::shared_ptr<Wish>& wish, LeaseId lease, const Txn& sent,
-                 const Result<TxnResult>& answer);
+                 const Result<TxnResult>& response);
   bool goes_on(const std::shared_ptr<Wish>& wish, LeaseId lease);
   void settle(Wish& wish, Result<void> result);
 

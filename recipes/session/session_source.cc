@@ -242,13 +242,13 @@ void SessionSource::on_opened(const Result<void>& opened) {
 }
 
 void SessionSource::revoke(LeaseId lease) {
-  const auto on_answer = [this, lease](const Result<void>& revoked) {
+  const auto on_response = [this, lease](const Result<void>& revoked) {
     if (revoked || !is_transient(revoked.error().code)) return;
     executor().run_at(executor().now() + kPauseAfterFailure, if_alive(*this, [this, lease] {
                         if (!is_closed()) revoke(lease);
                       }));
   };
-  first_->store().revoke(lease, executor().now() + kRequestTimeout, if_alive(*this, on_answer));
+  first_->store().revoke(lease, executor().now() + kRequestTimeout, if_alive(*this, on_response));
 }
 
 }  // namespace conclave::session

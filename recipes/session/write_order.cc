@@ -21,10 +21,10 @@ Txn WriteOrder::ordered(Txn txn, const std::string& key) const {
   return txn;
 }
 
-bool WriteOrder::needs_repeat(const Txn& sent, const TxnResult& answer) {
-  note_revision(answer.revision);
-  if (answer.succeeded || answer.results.empty()) return false;
-  const auto* read = std::get_if<GetResult>(&answer.results.back());
+bool WriteOrder::needs_repeat(const Txn& sent, const TxnResult& response) {
+  note_revision(response.revision);
+  if (response.succeeded || response.results.empty()) return false;
+  const auto* read = std::get_if<GetResult>(&response.results.back());
   return read != nullptr && !read->kvs.empty() &&
          read->kvs.front().mod_revision >= sent.compares.back().number;
 }
@@ -40,8 +40,8 @@ Result<TxnResult> WriteOrder::commit(Store& store, const Txn& txn, const std::st
   }
   for (;;) {
     const Txn sent = ordered(txn, key);
-    Result<TxnResult> answer = session::commit(store, sent, deadline - store.executor().now());
-    if (!answer || !needs_repeat(sent, *answer)) return answer;
+    Result<TxnResult> response = session::commit(store, sent, deadline - store.executor().now());
+    if (!response || !needs_repeat(sent, *response)) return response;
   }
 }
 

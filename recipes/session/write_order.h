@@ -31,7 +31,7 @@ class WriteOrder {
   Txn ordered(Txn txn, const std::string& key) const;
   // Call this with the answer to a transaction from ordered(). Returns true if the key had changed.
   // The writer must then retry with ordered(), unless it has sent a newer value meanwhile.
-  bool needs_repeat(const Txn& sent, const TxnResult& answer);
+  bool needs_repeat(const Txn& sent, const TxnResult& response);
 
   // Commits `txn` through ordered(), and retries while needs_repeat() is true. Blocks for at most
   // `timeout`. store.h lists the errors.

@@ -49,9 +49,9 @@ Result<void> check_task(const NewTask& task) {
   if (Result<void> valid = session::check_part("the id", task.id); !valid) return valid;
   // Reject invalid UTF-8, because JSON output and the Python client would alter the id.
   if (!is_utf8(task.id)) return Error{Errc::invalid_argument, "the id is not UTF-8"};
-  if (task.payload.size() <= Task::kLargestPayload) return {};
+  if (task.payload.size() <= Task::kPayloadMax) return {};
   return Error{Errc::invalid_argument, formatted("the payload has {} bytes, and the limit is {}",
-                                                 task.payload.size(), Task::kLargestPayload)};
+                                                 task.payload.size(), Task::kPayloadMax)};
 }
 
 Result<void> check_tasks(const std::vector<NewTask>& tasks) {
@@ -99,14 +99,14 @@ Txn AddMachine::read_batch() {
   return txn;
 }
 
-void AddMachine::on_answer(machine::Clocks clocks, const TxnResult& answer) {
+void AddMachine::on_answer(machine::Clocks clocks, const TxnResult& response) {
   if (awaits_write_) {
-    if (answer.succeeded) return finish_batch(clocks.now, std::vector(writes_.back().outcomes));
+    if (response.succeeded) return finish_batch(clocks.now, std::vector(writes_.back().outcomes));
     return writes_.pop_back();
   }
-  if (!settle_doubts(clocks.now, key_at(answer, kReceipt))) return;
+  if (!settle_doubts(clocks.now, key_at(response, kReceipt))) return;
   if (refusal_) return fail(*refusal_);
-  if (batch_start_.read(keys_, answer, key_at(answer, kTail))) plan_write(clocks.now, answer);
+  if (batch_start_.read(keys_, response, key_at(response, kTail))) plan_write(clocks.now, response);
 }
 
 // Checks whether an unanswered write was applied. Returns true if the batch must still be written.
@@ -128,13 +128,13 @@ bool AddMachine::settle_doubts(Instant now, const KeyValue& receipt) {
   return true;
 }
 
-void AddMachine::plan_write(Instant now, const TxnResult& answer) {
+void AddMachine::plan_write(Instant now, const TxnResult& response) {
   // Counting tasks is slow, so use the count that is cached in state/tail. To be safe, assume that
   // each write after that count has added kLargestBatch tasks.
-  const KeyValue& tail = key_at(answer, kTail);
+  const KeyValue& tail = key_at(response, kTail);
   session::Fields counted = session::Fields::of(tail.value);
   if (counts_tasks_) {
-    counted.set("tasks", read_at(answer, kCount).count);
+    counted.set("tasks", read_at(response, kCount).count);
     counted.set("version", tail.version);
   }
   std::int64_t room = std::max<std::int64_t>(options_.max_backlog, 0) -
@@ -154,9 +154,11 @@ void AddMachine::plan_write(Instant now, const TxnResult& answer) {
   for (std::size_t i = 0; i < batch_size_; ++i) {
     const NewTask& task = tasks_[first_ + i];
     const std::size_t at = kFirstTask + i * (options_.skip_done ? 4 : 2);
-    const auto has = [&answer](std::size_t index) { return key_at(answer, index).version != 0; };
+    const auto has = [&response](std::size_t index) {
+      return key_at(response, index).version != 0;
+    };
     if (has(at) || added.contains(task.id)) {
-      const std::string& queued = has(at) ? key_at(answer, at + 1).value : *added.at(task.id);
+      const std::string& queued = has(at) ? key_at(response, at + 1).value : *added.at(task.id);
       const bool is_same = queued == task.payload;
       write.outcomes.push_back(is_same ? AddOutcome::already_queued : AddOutcome::conflict);
     } else if (options_.skip_done && (has(at + 2) || has(at + 3))) {

@@ -30,14 +30,14 @@ class AddMachine final : public machine::TxnLoop<AddReport> {
   };
 
   Txn next(machine::Clocks clocks) override;
-  void on_answer(machine::Clocks clocks, const TxnResult& answer) override;
+  void on_answer(machine::Clocks clocks, const TxnResult& response) override;
   bool goes_on_when_full(const Error& refusal) override;
   bool goes_on_with_less() override;
   Result<AddReport> result_of(Error error) override;
 
   Txn read_batch();
   bool settle_doubts(Instant now, const KeyValue& receipt);
-  void plan_write(Instant now, const TxnResult& answer);
+  void plan_write(Instant now, const TxnResult& response);
   void add_task(Txn& txn, const NewTask& task, const std::string& order) const;
   void finish_batch(Instant now, const std::vector<AddOutcome>& outcomes);
 

@@ -12,9 +12,9 @@ namespace conclave::tasks {
 namespace {
 
 // A transaction may have 128 operations. The queue reserves 8, and the user gets the rest.
-constexpr std::size_t kMostWrites = 120;
-constexpr std::size_t kLongestReason = 1000;
-static_assert(Task::kLargestOutput == kLargestOutput);
+constexpr std::size_t kWritesMax = 120;
+constexpr std::size_t kReasonMax = 1000;
+static_assert(Task::kOutputMax == kOutputMax);
 
 Error not_held(const AttemptState& state) {
   return {Errc::not_held, "the task " + state.record.id + " is not held any more"};
@@ -29,7 +29,7 @@ void shorten(std::string& text) {
   while (size < text.size()) {
     const std::size_t character = utf8_character_bytes(std::string_view(text).substr(size));
     const std::size_t next = size + std::max<std::size_t>(character, 1);
-    if (next > kLongestReason) break;
+    if (next > kReasonMax) break;
     size = next;
   }
   text.resize(size);
@@ -61,13 +61,13 @@ void Attempt::save_checkpoint(std::string bytes, const AsyncOptions& options, Ha
 }
 
 void Attempt::end(End end, const AsyncOptions& options, Handler<TxnResult> done) {
-  if (!end.writes.failure.empty() || end.writes.success.size() > kMostWrites ||
-      end.writes.compares.size() > kMostWrites) {
+  if (!end.writes.failure.empty() || end.writes.success.size() > kWritesMax ||
+      end.writes.compares.size() > kWritesMax) {
     return done(Error{Errc::invalid_argument,
-                      "finish() takes " + std::to_string(kMostWrites) +
+                      "finish() takes " + std::to_string(kWritesMax) +
                           " conditions and operations at most, and none for a failure"});
   }
-  if (has_end_under_way_) {
+  if (has_end_in_flight_) {
     return done(Error{Errc::unknown_outcome, "an earlier call is still ending the attempt"});
   }
   if (!valid() && !is_end_in_doubt_) return done(not_held(*state_));
@@ -75,9 +75,9 @@ void Attempt::end(End end, const AsyncOptions& options, Handler<TxnResult> done)
   shorten(end.reason);
   end.output = last_of_output(end.output);
   end.is_quick = end.kind == End::Kind::put_back &&
-                 claim_->executor().now() < state_->granted_at + kQuickPutBack;
+                 claim_->executor().now() < state_->granted_at + kQuickRequeue;
   if (end.kind != End::Kind::put_back) state_->has_failed = end.kind == End::Kind::fail;
-  state_->is_ending = has_end_under_way_ = true;
+  state_->is_ending = has_end_in_flight_ = true;
   const auto machine = std::make_shared<EndMachine>(
       state_, std::move(end), options.deadline.value_or(Instant::max()), is_end_in_doubt_);
   machine::start_txn_loop(
@@ -89,7 +89,7 @@ void Attempt::end(End end, const AsyncOptions& options, Handler<TxnResult> done)
 }
 
 void Attempt::on_end(const EndMachine& machine, const Result<TxnResult>& result) {
-  has_end_under_way_ = false;
+  has_end_in_flight_ = false;
   is_end_in_doubt_ =
       !result && (machine.is_in_doubt() || result.error().code == Errc::unknown_outcome);
   state_->has_ended = result.has_value();
@@ -103,10 +103,10 @@ void Attempt::on_end(const EndMachine& machine, const Result<TxnResult>& result)
 
 void Attempt::drop(Instant deadline, std::function<void()> done, bool is_unused) {
   is_dropped_ = true;
-  if (has_end_under_way_) return done();
+  if (has_end_in_flight_) return done();
   // If the session has expired, take this attempt off the task's attempt count. Ask the session
   // directly, because `claim_` may not have noticed the expiry yet.
-  if (is_unused || !claim_->session().moment().session_valid()) state_->owes_give_back = true;
+  if (is_unused || !claim_->session().moment().session_valid()) state_->owes_release = true;
   // In these cases release() has no key to delete, so it should not wait until the deadline.
   if (state_->has_ended || is_unused) deadline = claim_->executor().now();
   claim_->release(deadline, [done = std::move(done)](const Result<void>&) { done(); });

@@ -42,7 +42,7 @@ class Attempt final : public std::enable_shared_from_this<Attempt> {
   std::shared_ptr<session::Claim> claim_;
   std::shared_ptr<AttemptState> state_;
   std::shared_ptr<session::WriteOrder> checkpoint_order_;
-  bool has_end_under_way_ = false;
+  bool has_end_in_flight_ = false;
   bool is_end_in_doubt_ = false;
   bool is_dropped_ = false;
 };

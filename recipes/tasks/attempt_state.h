@@ -58,7 +58,7 @@ struct AttemptState {
 
   std::atomic<bool> is_ending = false;  // a write that ends the attempt may have been sent
   std::atomic<bool> has_ended = false;  // the store has confirmed the end of the attempt
-  bool owes_give_back = false;          // this attempt must not count in Record::attempts
+  bool owes_release = false;            // this attempt must not count in Record::attempts
   std::optional<bool> has_failed{};     // set by finish() and fail()
   Recovery recovery = Recovery::none;
 };

@@ -96,16 +96,16 @@ void BatchStart::add_reads(const Keys& keys, std::vector<Op>& reads) {
   append(reads, {waiting, count_prefix(keys.retry()), count_prefix(keys.failed())});
 }
 
-bool BatchStart::read(const Keys& keys, const TxnResult& answer, const KeyValue& tail) {
+bool BatchStart::read(const Keys& keys, const TxnResult& response, const KeyValue& tail) {
   if (step_ == Step::answered) return true;
   const auto result = [&](StartRead index) -> const GetResult& {
-    return read_at(answer, first_read_ + index);
+    return read_at(response, first_read_ + index);
   };
   const bool has_counted = std::exchange(step_, Step::answered) == Step::count_tasks;
   // A new batch begins only if the queue is idle, so stop here if a task is running. Also stop if
   // the queue is new: its totals are 0, which is what a missing `batch/start` key means.
   if (tail.version == 0 || result(kRunningTasks).count > 0) return true;
-  const auto head = leading_integer<std::uint64_t>(key_at(answer, first_read_ + kHead).value, 16);
+  const auto head = leading_integer<std::uint64_t>(key_at(response, first_read_ + kHead).value, 16);
   if (has_counted) {
     // The queue is not idle if tasks wait, or if a producer has lowered state/head to add tasks.
     if (head < head_ || result(kWaitingTasks).count + result(kRetrying).count > 0) return true;

@@ -43,7 +43,7 @@ class BatchStart {
   // Appends this check's reads to the producer's `reads`, unless the check is complete.
   void add_reads(const Keys& keys, std::vector<Op>& reads);
   // Interprets the response to add_reads(). Returns false if another read is needed.
-  bool read(const Keys& keys, const TxnResult& answer, const KeyValue& tail);
+  bool read(const Keys& keys, const TxnResult& response, const KeyValue& tail);
 
   // Returns the put of `batch/start` if a new batch begins. Commit it with the first added tasks.
   const std::optional<Put>& mark() const { return mark_; }

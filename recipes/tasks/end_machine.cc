@@ -68,43 +68,44 @@ Txn EndMachine::next(Clocks clocks) {
 }
 
 bool EndMachine::yields() const {
-  return end_.is_quick && record_.quick_put_backs + 1 >= kQuickPutBacksToYield;
+  return end_.is_quick && record_.quick_requeues + 1 >= kQuickRequeuesToYield;
 }
 
 std::vector<Op> EndMachine::put_back(std::int64_t wall_ms) const {
   Record record = record_;
-  record.quick_put_backs = end_.is_quick ? record.quick_put_backs + 1 : 0;
+  record.quick_requeues = end_.is_quick ? record.quick_requeues + 1 : 0;
   if (yields()) return after_yielding(keys_, record, tail_version_.value_or(0), state_->fence);
   return after_giving_back(keys_, record, state_->slot, wall_ms);
 }
 
-void EndMachine::on_answer(Clocks, const TxnResult& answer) {
-  if (answer.succeeded && !is_reading_) {
-    TxnResult result = answer;
+void EndMachine::on_answer(Clocks, const TxnResult& response) {
+  if (response.succeeded && !is_reading_) {
+    TxnResult result = response;
     result.results.resize(end_.writes.success.size());
     return end(std::move(result));
   }
-  if (key_at(answer, kClaimKey).create_revision != state_->fence.revision) return settle(answer);
+  if (key_at(response, kClaimKey).create_revision != state_->fence.revision)
+    return settle(response);
   if (refusal_) return fail(*refusal_);
   if (end_.kind == End::Kind::finish) {
     return fail({Errc::mismatch, "a condition did not hold, so the task is not finished"});
   }
-  const KeyValue& task = key_at(answer, kTaskKey);
-  if (task.version == 0) return settle(answer);
-  if (yields()) tail_version_ = key_at(answer, kTailKey).version;
+  const KeyValue& task = key_at(response, kTaskKey);
+  if (task.version == 0) return settle(response);
+  if (yields()) tail_version_ = key_at(response, kTailKey).version;
   record_ = Record::of(task);
   record_revision_ = task.mod_revision;
 }
 
 // Called once the claim key is gone. Finds out whether one of our writes has ended the attempt.
 // The result is final, because a delayed write cannot succeed without the claim key.
-void EndMachine::settle(const TxnResult& answer) {
+void EndMachine::settle(const TxnResult& response) {
   const bool may_have_written = std::exchange(is_in_doubt_, false) || is_store_full_;
-  const KeyValue& task = key_at(answer, kTaskKey);
+  const KeyValue& task = key_at(response, kTaskKey);
   const bool is_queued = task.create_revision == state_->added_revision;
   std::int64_t finished_by = 0;
   for (const Read index : {kDoneKey0, kDoneKey1}) {
-    const auto done = session::Fields::of(key_at(answer, index).value);
+    const auto done = session::Fields::of(key_at(response, index).value);
     if (done.number("added") == state_->added_revision)
       finished_by = done.number("fence").value_or(0);
   }
@@ -116,10 +117,10 @@ void EndMachine::settle(const TxnResult& answer) {
       .has_other_finished = finished_by != 0 && finished_by != state_->fence.revision,
       .is_queued = is_queued,
       .is_abandoned = is_queued && (runs_in_slot || has_died),
-      .has_outlived_claim = state_->owes_give_back};
+      .has_outlived_claim = state_->owes_release};
   const EndOutcome outcome =
       may_have_written ? outcome_of(end_.kind, traces) : EndOutcome::not_written;
-  if (outcome == EndOutcome::written) return end(TxnResult{answer.revision, true, {}});
+  if (outcome == EndOutcome::written) return end(TxnResult{response.revision, true, {}});
   has_lost_claim_ = true;
   if (outcome == EndOutcome::not_written) {
     return fail({Errc::not_held, "the task " + record_.id + " is not held any more"});

@@ -17,7 +17,7 @@ struct End {
   Txn writes{};           // used only by Kind::finish
   std::string reason{};   // used only by Kind::fail
   std::string output{};   // used only by Kind::fail
-  bool is_quick = false;  // the task is put back within kQuickPutBack of its start
+  bool is_quick = false;  // the task is put back within kQuickRequeue of its start
 };
 
 // The evidence of how an attempt ended, collected after its claim key has been deleted.
@@ -48,11 +48,11 @@ class EndMachine final : public machine::TxnLoop<TxnResult> {
   enum Read : std::uint8_t { kClaimKey, kTaskKey, kDoneKey0, kDoneKey1, kTailKey };
 
   Txn next(machine::Clocks clocks) override;
-  void on_answer(machine::Clocks clocks, const TxnResult& answer) override;
+  void on_answer(machine::Clocks clocks, const TxnResult& response) override;
   bool goes_on_when_full(const Error& refusal) override;
   bool yields() const;
   std::vector<Op> put_back(std::int64_t wall_ms) const;
-  void settle(const TxnResult& answer);
+  void settle(const TxnResult& response);
 
   std::shared_ptr<AttemptState> state_;
   const Keys& keys_;

@@ -17,8 +17,8 @@ using session::hex16;
 
 constexpr std::string_view kRetryFolder = "retry/";
 constexpr std::string_view kDeathReason = "its worker has died";
-constexpr std::size_t kMostDeadSlots = 32;
-constexpr std::size_t kMostFailedBy = 16;
+constexpr std::size_t kDeadSlotsMax = 32;
+constexpr std::size_t kFailedByMax = 16;
 
 enum StatusRead : std::uint8_t {
   kWaitingCount,
@@ -94,7 +94,7 @@ void Record::describe(session::FieldCodec& codec) {
   codec.if_set("failed_by", failed_by);
   codec.if_set("reason", reason);
   codec.if_set("has_output", has_output);
-  codec.if_set("quick_put_backs", quick_put_backs);
+  codec.if_set("quick_put_backs", quick_requeues);
   codec.if_set("slot", slot);
   if (slot.empty()) return;
   codec.always("host", worker.host);
@@ -152,9 +152,9 @@ std::vector<Op> after_failure(const Keys& keys, Record record, std::string reaso
                               std::string output, std::int64_t wall_ms) {
   record.reason = std::move(reason);
   std::erase(record.failed_by, name_of_worker(record.worker));
-  if (record.failed_by.size() >= kMostFailedBy) record.failed_by.erase(record.failed_by.begin());
+  if (record.failed_by.size() >= kFailedByMax) record.failed_by.erase(record.failed_by.begin());
   record.failed_by.push_back(name_of_worker(record.worker));
-  record.quick_put_backs = 0;
+  record.quick_requeues = 0;
   const bool had_output = std::exchange(record.has_output, !output.empty());
   std::vector<Op> ops = move_to(keys, record, place_after_attempt(keys, record, wall_ms));
   if (record.has_output) {
@@ -168,8 +168,8 @@ std::vector<Op> after_failure(const Keys& keys, Record record, std::string reaso
 std::vector<Op> after_death(const Keys& keys, Record record, std::int64_t wall_ms) {
   record.reason = kDeathReason;
   record.has_output = false;
-  record.quick_put_backs = 0;
-  if (record.dead_slots.size() >= kMostDeadSlots) {
+  record.quick_requeues = 0;
+  if (record.dead_slots.size() >= kDeadSlotsMax) {
     record.dead_slots.erase(record.dead_slots.begin());
   }
   record.dead_slots.push_back(record.slot);
@@ -216,7 +216,7 @@ Txn lower_head(const Keys& keys, const std::string& number) {
 
 Txn retry_txn(const Keys& keys, const KeyValue& kv) {
   Record record = Record::of(kv);
-  record.attempts = record.deaths = record.quick_put_backs = 0;
+  record.attempts = record.deaths = record.quick_requeues = 0;
   record.dead_slots.clear();
   record.failed_by.clear();
   return {.compares = {modified_at(kv.key, kv.mod_revision)},
@@ -244,9 +244,9 @@ bool is_limit_from_worker(const Keys& keys, const GetResult& state) {
   return marked_at != 0 && marked_at == key_in(state, keys.limit()).mod_revision;
 }
 
-TaskQueueStatus status_of(const Keys& keys, const TxnResult& answer) {
-  const auto count = [&answer](StatusRead index) { return read_at(answer, index).count; };
-  const GetResult& state = read_at(answer, kStateKeys);
+TaskQueueStatus status_of(const Keys& keys, const TxnResult& response) {
+  const auto count = [&response](StatusRead index) { return read_at(response, index).count; };
+  const GetResult& state = read_at(response, kStateKeys);
   const std::int64_t running = std::min(count(kStartedCount), count(kClaimCount));
   TaskQueueStatus status{.waiting = count(kWaitingCount),
                          .running = running,
@@ -258,10 +258,11 @@ TaskQueueStatus status_of(const Keys& keys, const TxnResult& answer) {
                          .limit = number_in(key_in(state, keys.limit())),
                          .paused = number_in(key_in(state, keys.paused())) != 0,
                          .exists = !state.kvs.empty() || count(kWorkerCount) > 0,
-                         .revision = answer.revision,
+                         .revision = response.revision,
                          .is_limit_from_worker = is_limit_from_worker(keys, state)};
-  status.finished = finished_in_batch(keys, read_at(answer, kBatchKeys), key_in(state, keys.tail()),
-                                      status.unfinished() + status.failed);
+  status.finished =
+      finished_in_batch(keys, read_at(response, kBatchKeys), key_in(state, keys.tail()),
+                        status.unfinished() + status.failed);
   return status;
 }
 

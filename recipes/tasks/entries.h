@@ -20,10 +20,10 @@ namespace conclave::tasks {
 constexpr std::int64_t kDueAfterDeath = 0;
 constexpr std::int64_t kDueAtOnce = 1;
 constexpr std::chrono::milliseconds kLongestPause = std::chrono::hours(1);
-// If a task is put back this many times in a row, each time within kQuickPutBack of its start, it
+// If a task is put back this many times in a row, each time within kQuickRequeue of its start, it
 // goes to the end of the queue. Otherwise it would keep all other tasks from starting.
-constexpr std::int64_t kQuickPutBacksToYield = 5;
-constexpr std::chrono::milliseconds kQuickPutBack = std::chrono::seconds(1);
+constexpr std::int64_t kQuickRequeuesToYield = 5;
+constexpr std::chrono::milliseconds kQuickRequeue = std::chrono::seconds(1);
 
 // Builds the keys of one queue. Omit an optional argument to get the prefix of that kind of key.
 class Keys {
@@ -77,7 +77,7 @@ struct Record {
   std::string reason{};
   // Whether `output/ID` has the latest failure's output. If false, that key may exist but is stale.
   bool has_output = false;
-  std::int64_t quick_put_backs = 0;  // how many times in a row the task was put back quickly
+  std::int64_t quick_requeues = 0;  // how many times in a row the task was put back quickly
   // The remaining fields describe the latest attempt.
   std::string slot{};
   HolderInfo worker{};
@@ -116,7 +116,7 @@ Txn retry_txn(const Keys& keys, const KeyValue& kv);
 Txn remove_txn(const Keys& keys, const KeyValue& kv);
 
 Txn status_txn(const Keys& keys);
-TaskQueueStatus status_of(const Keys& keys, const TxnResult& answer);
+TaskQueueStatus status_of(const Keys& keys, const TxnResult& response);
 // `state` has the keys below Keys::state().
 bool is_limit_from_worker(const Keys& keys, const GetResult& state);
 TaskInfo info_of(const Record& record);

@@ -17,9 +17,9 @@ namespace conclave::tasks {
 // Invariants:
 // - No finish(), fail() or put_back() has succeeded for this attempt. The constructor checks this.
 // - Each write requires that the task's record has not changed since the machine read it.
-class GiveBackMachine final : public machine::TxnLoop<void>, public session::SessionMember {
+class ReleaseMachine final : public machine::TxnLoop<void>, public session::SessionMember {
  public:
-  explicit GiveBackMachine(std::shared_ptr<const AttemptState> state)
+  explicit ReleaseMachine(std::shared_ptr<const AttemptState> state)
       : TxnLoop(Instant::max()), state_(std::move(state)) {
     CONCLAVE_CHECK(!state_->has_ended, "an attempt that has ended is not given back");
   }
@@ -33,12 +33,12 @@ class GiveBackMachine final : public machine::TxnLoop<void>, public session::Ses
     append(read.success, state_->unreserve);
     return read;
   }
-  void on_answer(machine::Clocks clocks, const TxnResult& answer) override {
-    if (!is_reading_) return answer.succeeded ? end({}) : void();
-    const KeyValue& task = key_at(answer, 0);
+  void on_answer(machine::Clocks clocks, const TxnResult& response) override {
+    if (!is_reading_) return response.succeeded ? end({}) : void();
+    const KeyValue& task = key_at(response, 0);
     Record record = Record::of(task);
     // This attempt did not end in a quick put-back, so reset the count of consecutive put-backs.
-    if (record.slot == state_->slot) record.quick_put_backs = 0;
+    if (record.slot == state_->slot) record.quick_requeues = 0;
     std::vector<Op> ops = after_giving_back(state_->keys, record, state_->slot, clocks.wall_ms);
     if (ops.empty()) return end({});
     ops.emplace_back(Delete{state_->keys.claim(state_->slot)});

@@ -25,7 +25,7 @@ class SaveMachine final : public machine::TxnLoop<void> {
 
  private:
   Txn next(machine::Clocks) override;
-  void on_answer(machine::Clocks, const TxnResult& answer) override;
+  void on_answer(machine::Clocks, const TxnResult& response) override;
 
   std::string key_;
   Txn txn_;

@@ -20,7 +20,7 @@ enum SearchRead : std::uint8_t { kState, kStarted, kClaims, kRetries, kFarRetrie
 constexpr std::size_t kWorkers = kWaiting + 1;  // only with `reads_workers_`
 
 // A transaction may have 128 operations, and moving one task takes three.
-constexpr std::size_t kMostMoves = 40;
+constexpr std::size_t kMovesMax = 40;
 // If a search finds more waiting tasks than this, the next search reads a range half as wide.
 constexpr std::int64_t kFullWindow = 400;
 constexpr std::uint64_t kWidestWindow = 4096;
@@ -52,7 +52,7 @@ Txn Search::request(std::int64_t wall_ms) {
   const std::string window_end =
       reads_all_ ? prefix_end(keys_.waiting()) : keys_.waiting(hex16(window_begin_ + hints_.width));
   Get waiting = first_of(keys_.waiting(hex16(window_begin_)), window_end);
-  if (!hints_.group_nonces.empty()) waiting.limit = kLargestGroup;
+  if (!hints_.group_nonces.empty()) waiting.limit = kGroupMax;
   Get retries = first_of(keys_.retry(), reads_all_ ? end : keys_.retry(not_due));
   if (reads_workers_) retries.limit = 100;  // The first ones may be left to other workers.
   Txn txn{.success = {
@@ -64,23 +64,23 @@ Txn Search::request(std::int64_t wall_ms) {
   return txn;
 }
 
-SearchResult Search::read(const TxnResult& answer, std::int64_t wall_ms, Instant now) {
+SearchResult Search::read(const TxnResult& response, std::int64_t wall_ms, Instant now) {
   const bool has_listed_started = std::exchange(lists_started_, reads_workers_);
   const bool has_read_all = std::exchange(reads_all_, false);
-  const GetResult& state = read_at(answer, kState);
-  const std::int64_t running = read_at(answer, kClaims).count;
-  if (read_at(answer, kStarted).count > running) {
-    if (has_listed_started) return move_dead_tasks(answer, wall_ms);
+  const GetResult& state = read_at(response, kState);
+  const std::int64_t running = read_at(response, kClaims).count;
+  if (read_at(response, kStarted).count > running) {
+    if (has_listed_started) return move_dead_tasks(response, wall_ms);
     lists_started_ = true;
     return {Kind::read_again};
   }
   if (std::optional<SearchResult> tidy = forget_old_ids(state)) return *std::move(tidy);
 
-  const Record retry = Record::of(key_at(answer, kRetries));
+  const Record retry = Record::of(key_at(response, kRetries));
   const std::int64_t pause_ms = retry.due_ms() - std::max(wall_ms, kDueAtOnce);
   Restraint& restraint = hints_.restraint;
   if (reads_workers_) {
-    restraint.look(read_at(answer, kStarted).kvs, pause_ms > 0 ? "" : retry.place, now);
+    restraint.look(read_at(response, kStarted).kvs, pause_ms > 0 ? "" : retry.place, now);
   } else if (is_restrained_ &&
              (restraint.failures > 0 || Restraint::nearness(retry, restraint.self) > 0)) {
     reads_workers_ = lists_started_ = true;
@@ -92,11 +92,11 @@ SearchResult Search::read(const TxnResult& answer, std::int64_t wall_ms, Instant
       number_in(key_in(state, keys_.paused())) == 0 && (limit <= 0 || running < limit);
   if (!may_start && running > 0) return {Kind::wait};
 
-  std::span<const KeyValue> places = next_retry(answer, wall_ms, now);
+  std::span<const KeyValue> places = next_retry(response, wall_ms, now);
   if (places.empty()) {
-    move_window(state, read_at(answer, kWaiting), has_read_all);
+    move_window(state, read_at(response, kWaiting), has_read_all);
     if (window_begin_ > hints_.head) return {Kind::read_again};
-    places = read_at(answer, kWaiting).kvs;
+    places = read_at(response, kWaiting).kvs;
   }
   if (!places.empty()) {
     if (!may_start) return {Kind::wait};
@@ -117,30 +117,30 @@ SearchResult Search::read(const TxnResult& answer, std::int64_t wall_ms, Instant
 }
 
 // Returns the first retry that is due and that this worker does not leave to others, or none.
-std::span<const KeyValue> Search::next_retry(const TxnResult& answer, std::int64_t wall_ms,
+std::span<const KeyValue> Search::next_retry(const TxnResult& response, std::int64_t wall_ms,
                                              Instant now) const {
-  for (const KeyValue& place : read_at(answer, kRetries).kvs) {
+  for (const KeyValue& place : read_at(response, kRetries).kvs) {
     const Record task = Record::of(place);
     if (task.due_ms() > std::max(wall_ms, kDueAtOnce)) break;
     if (!reads_workers_ || task.due_ms() <= kDueAtOnce ||
-        !hints_.restraint.leaves(task, read_at(answer, kWorkers).kvs, now, wall_ms))
+        !hints_.restraint.leaves(task, read_at(response, kWorkers).kvs, now, wall_ms))
       return {&place, 1};
   }
-  return read_at(answer, kFarRetries).kvs;
+  return read_at(response, kFarRetries).kvs;
 }
 
 // Requeues or fails the started tasks that have no claim key, because their workers have died. The
 // transaction need not check the claim keys, because a deleted claim key never comes back.
-SearchResult Search::move_dead_tasks(const TxnResult& answer, std::int64_t wall_ms) const {
+SearchResult Search::move_dead_tasks(const TxnResult& response, std::int64_t wall_ms) const {
   SearchResult found{Kind::tidy};
-  for (const KeyValue& place : read_at(answer, kStarted).kvs) {
+  for (const KeyValue& place : read_at(response, kStarted).kvs) {
     Record record = Record::of(place);
     record.place = place.key.substr(keys_.root().size());
     const std::string claim = keys_.claim(place.key.substr(keys_.started().size()));
-    if (key_in(read_at(answer, kClaims), claim).version != 0) continue;
+    if (key_in(read_at(response, kClaims), claim).version != 0) continue;
     found.txn.compares.push_back(modified_at(place.key, place.mod_revision));
     append(found.txn.success, after_death(keys_, std::move(record), wall_ms));
-    if (found.txn.compares.size() == kMostMoves) break;
+    if (found.txn.compares.size() == kMovesMax) break;
   }
   return found;
 }
@@ -184,7 +184,7 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
     if (!found.tasks.empty()) {
       // Tasks that start together may share a fence. Start a task alone if it was just put back,
       // because after_yielding() may then need a unique fence to build the task's new key.
-      if (task.quick_put_backs > 0 || found.tasks.front().quick_put_backs > 0) break;
+      if (task.quick_requeues > 0 || found.tasks.front().quick_requeues > 0) break;
       // Check that no task was added between the previous task and this one. Searches begin at
       // state/head, which we are about to raise, so they could miss the added task.
       compares.push_back(none_between(keys_.root() + found.tasks.back().place + '\0', place.key));
@@ -196,7 +196,7 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
                   {unchanged(state, keys_.limit()), unchanged(state, keys_.paused())});
   // Writing state/head counts a task start. Skip it for a put-back task, which was counted before.
   const Record& first = found.tasks.front();
-  if (first.state() == TaskState::waiting && first.quick_put_backs == 0) raise_head(found, state);
+  if (first.state() == TaskState::waiting && first.quick_requeues == 0) raise_head(found, state);
   return found;
 }
 

@@ -15,7 +15,7 @@
 namespace conclave::tasks {
 
 // The most tasks that one transaction can start: it may have 128 operations, and a task needs 9.
-constexpr std::size_t kLargestGroup = 13;
+constexpr std::size_t kGroupMax = 13;
 
 // State that all take() calls of one worker share. In a "group start", one call starts tasks for
 // several waiting calls in a single transaction.
@@ -60,12 +60,12 @@ class Search {
 
   // Returns the next read to send. The caller may append its own reads.
   Txn request(std::int64_t wall_ms);
-  SearchResult read(const TxnResult& answer, std::int64_t wall_ms, Instant now = {});
+  SearchResult read(const TxnResult& response, std::int64_t wall_ms, Instant now = {});
 
  private:
-  std::span<const KeyValue> next_retry(const TxnResult& answer, std::int64_t wall_ms,
+  std::span<const KeyValue> next_retry(const TxnResult& response, std::int64_t wall_ms,
                                        Instant now) const;
-  SearchResult move_dead_tasks(const TxnResult& answer, std::int64_t wall_ms) const;
+  SearchResult move_dead_tasks(const TxnResult& response, std::int64_t wall_ms) const;
   std::optional<SearchResult> forget_old_ids(const GetResult& state) const;
   void move_window(const GetResult& state, const GetResult& waiting, bool has_read_all);
   SearchResult start(std::span<const KeyValue> places, const GetResult& state);

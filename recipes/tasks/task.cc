@@ -166,12 +166,12 @@ Result<std::optional<std::string>> Task::read_checkpoint(Store& store, std::stri
                                                          Timeout timeout) {
   const Result<Token> parsed = parse_token(token);
   if (!parsed) return parsed.error();
-  const Result<TxnResult> answer = session::commit(
+  const Result<TxnResult> response = session::commit(
       store, {.compares = {parsed->claim.compare()}, .success = {Get{parsed->checkpoint_key}}},
       timeout.length());
-  if (!answer) return answer.error();
-  if (!answer->succeeded) return Error{Errc::not_held, "the task is not held any more"};
-  const KeyValue& checkpoint = key_at(*answer, 0);
+  if (!response) return response.error();
+  if (!response->succeeded) return Error{Errc::not_held, "the task is not held any more"};
+  const KeyValue& checkpoint = key_at(*response, 0);
   return checkpoint.version != 0 ? std::optional(checkpoint.value) : std::nullopt;
 }
 

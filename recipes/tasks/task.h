@@ -38,11 +38,11 @@ class Attempt;
 // thread uses it. After a move, you may only destroy the handle, assign to it, or call valid().
 class [[nodiscard]] Task : private Holding {
  public:
-  static constexpr std::size_t kLargestPayload = std::size_t{64} * 1024;
+  static constexpr std::size_t kPayloadMax = std::size_t{64} * 1024;
   static constexpr std::size_t kLargestCheckpoint = std::size_t{1024} * 1024;
   // By default, a write is retried for this long while the cluster is unreachable.
   static constexpr std::chrono::seconds kTimeout{30};
-  static constexpr std::size_t kLargestOutput = 2048;
+  static constexpr std::size_t kOutputMax = 2048;
 
   Task(Task&&) noexcept = default;
   Task& operator=(Task&& other) noexcept;
@@ -109,7 +109,7 @@ class [[nodiscard]] Task : private Holding {
   // Counts the attempt as failed. The task keeps its checkpoint, and is retried after a delay. With
   // no retries left, it is marked as failed. The queue stores the first 1,000 bytes of `reason`.
   Result<void> fail(std::string reason, Timeout timeout = kTimeout);
-  // Like fail(), but also stores the last kLargestOutput bytes of `output`, such as a log, as
+  // Like fail(), but also stores the last kOutputMax bytes of `output`, such as a log, as
   // UTF-8. TaskQueue::details() returns that text until the task fails again or leaves the queue.
   Result<void> fail_with_output(std::string reason, std::string output, Timeout timeout = kTimeout);
   // Returns the task to the front of the queue, for a graceful shutdown. The checkpoint is kept,

@@ -123,17 +123,17 @@ void TaskMachine::follow_lock(Moment moment) {
   search(moment);
 }
 
-void TaskMachine::on_answer(Moment moment, const Result<TxnResult>& answer) {
+void TaskMachine::on_answer(Moment moment, const Result<TxnResult>& response) {
   if (!take_.only_if_free) {
-    const bool is_outage = !answer && machine::is_transient(answer.error().code);
-    hints_->outage = is_outage ? std::optional(answer.error()) : std::nullopt;
+    const bool is_outage = !response && machine::is_transient(response.error().code);
+    hints_->outage = is_outage ? std::optional(response.error()) : std::nullopt;
   }
   if (const std::uint64_t request = std::exchange(lock_request_, 0)) {
-    answered_ = answer.has_value();
-    if (!answer) last_error_ = answer.error();
-    const bool went_back = answer && answer->revision < seen_revision_;
-    if (answer) hints_->revision = std::max(hints_->revision, answer->revision);
-    lock_.on_txn(for_lock(moment), request, answer);
+    answered_ = response.has_value();
+    if (!response) last_error_ = response.error();
+    const bool went_back = response && response->revision < seen_revision_;
+    if (response) hints_->revision = std::max(hints_->revision, response->revision);
+    lock_.on_txn(for_lock(moment), request, response);
     follow_lock(moment);
     if (went_back && underway()) on_restore();
     return;
@@ -143,23 +143,23 @@ void TaskMachine::on_answer(Moment moment, const Result<TxnResult>& answer) {
     pending_ = --open_reservations_ > 0;
     return pending_ ? void() : send(moment.now, start_txn_);
   }
-  if (!answer) return on_request_failed(moment.now, answer.error());
+  if (!response) return on_request_failed(moment.now, response.error());
   answered_ = true;
   backoff_.reset();
-  if (answer->revision < seen_revision_) return on_restore();
-  hints_->revision = std::max(hints_->revision, answer->revision);
+  if (response->revision < seen_revision_) return on_restore();
+  hints_->revision = std::max(hints_->revision, response->revision);
   switch (step_) {
     case Step::lock:
     case Step::search:
-      return on_searched(moment, *answer);
+      return on_searched(moment, *response);
     case Step::tidy:
       return search(moment);
     case Step::start:
-      return on_start_answered(moment, *answer);
+      return on_start_answered(moment, *response);
     case Step::hold:
-      if (key_at(*answer, 0).create_revision != state_->fence.revision)
+      if (key_at(*response, 0).create_revision != state_->fence.revision)
         return on_claim_gone(moment);
-      return watch_claim(answer->revision);
+      return watch_claim(response->revision);
   }
 }
 
@@ -174,18 +174,18 @@ void TaskMachine::search(Moment moment) {
   send(moment.now, std::move(txn));
 }
 
-void TaskMachine::on_searched(Moment moment, const TxnResult& answer) {
-  SearchResult found = search_.read(answer, moment.wall_clock_ms, moment.now);
+void TaskMachine::on_searched(Moment moment, const TxnResult& response) {
+  SearchResult found = search_.read(response, moment.wall_clock_ms, moment.now);
   if (found.kind == Kind::read_again) return search(moment);
   if (found.kind != Kind::start && found.kind != Kind::tidy) end_first_attempt();
   if (leaves_without_task(found) || step_ == Step::lock) return;
-  if (key_at(answer, answer.results.size() - 1).create_revision != lock_fence_.revision) {
+  if (key_at(response, response.results.size() - 1).create_revision != lock_fence_.revision) {
     return take_again({Errc::not_held, "the queue's lock was lost"});
   }
   if (found.kind == Kind::start) return start_task(moment, std::move(found));
   if (found.kind == Kind::step_back)
     return take_again({Errc::would_block, "this worker pauses after failures"});
-  if (found.kind != Kind::tidy) return wait_for_change(moment, answer.revision, found);
+  if (found.kind != Kind::tidy) return wait_for_change(moment, response.revision, found);
   step_ = Step::tidy;
   send(moment.now, std::move(found.txn));
 }
@@ -294,16 +294,16 @@ void TaskMachine::add_to_start(Moment moment, AttemptState& state, Record task) 
                               Get{keys_.payload(task.id)}, Get{keys_.checkpoint(task.id)}});
 }
 
-void TaskMachine::on_start_answered(Moment moment, const TxnResult& answer) {
+void TaskMachine::on_start_answered(Moment moment, const TxnResult& response) {
   // If a delayed request may still recreate the lock's key, ask the session to clean that key up.
   if (lock_removal_ && lock_removal_->uncertain) actions_.emplace_back(*lock_removal_);
   lock_removal_.reset();
   state_->unreserve.clear();
-  std::size_t next = answer.results.size() - (1 + state_->group.size()) * kReadsOfStart;
-  const auto next_reads = [&answer, &next] {
-    TxnResult reads{answer.revision, answer.succeeded, {}};
+  std::size_t next = response.results.size() - (1 + state_->group.size()) * kReadsOfStart;
+  const auto next_reads = [&response, &next] {
+    TxnResult reads{response.revision, response.succeeded, {}};
     while (reads.results.size() < kReadsOfStart)
-      reads.results.emplace_back(read_at(answer, next++));
+      reads.results.emplace_back(read_at(response, next++));
     return reads;
   };
   const TxnResult own_reads = next_reads();
@@ -313,32 +313,31 @@ void TaskMachine::on_start_answered(Moment moment, const TxnResult& answer) {
   on_started(moment, own_reads);
 }
 
-void TaskMachine::on_started(Moment moment, const TxnResult& answer) {
-  const KeyValue& claim = key_at(answer, kReadClaim);
-  const KeyValue& place = key_at(answer, kReadPlace);
-  const KeyValue& task = key_at(answer, kReadTask);
-  const KeyValue& checkpoint = key_at(answer, kReadCheckpoint);
+void TaskMachine::on_started(Moment moment, const TxnResult& response) {
+  const KeyValue& claim = key_at(response, kReadClaim);
+  const KeyValue& place = key_at(response, kReadPlace);
+  const KeyValue& task = key_at(response, kReadTask);
+  const KeyValue& checkpoint = key_at(response, kReadCheckpoint);
   const bool is_ours =
-      answer.succeeded || (is_start_in_doubt_ && claim.create_revision > lock_fence_.revision);
+      response.succeeded || (is_start_in_doubt_ && claim.create_revision > lock_fence_.revision);
   // Our previous task deleted `claim` and `place`. If either is back, the store has been restored.
   if (!is_ours && (claim.version != 0 || (place.version != 0 && !is_start_in_doubt_)))
     return on_restore();
   if (!is_ours) return take_again({Errc::mismatch, "the queue has changed"});
-  state_->owes_give_back = !moment.session_valid();
-  if (state_->owes_give_back)
-    return leave({Errc::session_lost, "the session ran out while waiting"});
+  state_->owes_release = !moment.session_valid();
+  if (state_->owes_release) return leave({Errc::session_lost, "the session ran out while waiting"});
 
   state_->record = Record::of(task);
   state_->record_revision = task.mod_revision;
   state_->added_revision = task.create_revision;
-  state_->payload = key_at(answer, kReadPayload).value;
+  state_->payload = key_at(response, kReadPayload).value;
   if (checkpoint.version != 0) state_->checkpoint = checkpoint.value;
   state_->fence = {claim.create_revision};
   state_->granted_at = moment.now;
   phase_ = Phase::holding;
   step_ = Step::hold;
   // Start watching the claim only after 25 ms, so that short tasks need no watch.
-  seen_revision_ = answer.revision;
+  seen_revision_ = response.revision;
   retry_at_ = moment.now + session::kFastPathHold;
   actions_.emplace_back(session::Granted{state_->fence});
 }
@@ -443,7 +442,7 @@ void TaskMachine::on_session_lost(const Error& reason) {
 // The claim is gone but this worker has not died, so do not count the attempt against the task.
 void TaskMachine::lose(Error reason) {
   phase_ = Phase::ended;
-  state_->owes_give_back = true;
+  state_->owes_release = true;
   stop_watches();
   actions_.emplace_back(session::ClaimLost{std::move(reason)});
 }
@@ -453,7 +452,7 @@ void TaskMachine::release() {
   if (phase_ != Phase::holding) return;
   phase_ = Phase::ended;
   stop_watches();
-  if (state_->has_ended || state_->owes_give_back) return;
+  if (state_->has_ended || state_->owes_release) return;
   actions_.emplace_back(session::RemoveKey{claim_key_, state_->fence.revision});
 }
 
@@ -464,11 +463,11 @@ void TaskMachine::take_again(Error error, Recovery recovery) {
 
 void TaskMachine::leave(Error error) {
   if (step_ == Step::start && (pending_ || is_start_in_doubt_ || !state_->unreserve.empty())) {
-    state_->owes_give_back = true;
+    state_->owes_release = true;
     if (lock_removal_) lock_removal_->with = state_->unreserve;
     for (const GroupMember& member : state_->group) {
       member.state->unreserve = state_->unreserve;
-      if (!member.state->start) member.state->owes_give_back = true;
+      if (!member.state->start) member.state->owes_release = true;
     }
   }
   lock_.cancel();
@@ -480,8 +479,8 @@ void TaskMachine::leave(Error error) {
   actions_.emplace_back(session::Ended{std::move(error)});
 }
 
-void TaskMachine::settle_abandoned(const Result<TxnResult>& answer) {
-  lock_.on_txn({}, lock_request_, answer);
+void TaskMachine::settle_abandoned(const Result<TxnResult>& response) {
+  lock_.on_txn({}, lock_request_, response);
   stop_lock();
 }
 
@@ -509,7 +508,7 @@ void TaskMachine::list_keys(session::KeySet& keys) const {
 bool TaskMachine::ended_cleanly() const {
   const bool is_slot_free = step_ == Step::hold ? state_->has_ended.load() : step_ != Step::start;
   return phase_ == Phase::ended && is_slot_free && !is_start_in_doubt_ &&
-         state_->recovery == Recovery::none && !state_->owes_give_back &&
+         state_->recovery == Recovery::none && !state_->owes_release &&
          (state_->start || lock_.ended_cleanly());
 }
 

@@ -54,16 +54,16 @@ class TaskMachine final : public session::ClaimMachine {
  private:
   enum class Step : std::uint8_t { lock, search, tidy, start, hold };
 
-  void on_answer(Moment moment, const Result<TxnResult>& answer) override;
+  void on_answer(Moment moment, const Result<TxnResult>& response) override;
   void follow_lock(Moment moment);
   void search(Moment moment);
-  void on_searched(Moment moment, const TxnResult& answer);
+  void on_searched(Moment moment, const TxnResult& response);
   void wait_for_change(Moment moment, std::int64_t revision, const SearchResult& found);
   void start_task(Moment moment, SearchResult found);
   void add_to_start(Moment moment, AttemptState& state, Record task);
   void reserve_claims(Instant now);
-  void on_start_answered(Moment moment, const TxnResult& answer);
-  void on_started(Moment moment, const TxnResult& answer);
+  void on_start_answered(Moment moment, const TxnResult& response);
+  void on_started(Moment moment, const TxnResult& response);
 
   bool leaves_without_task(const SearchResult& found);
   Instant next_look(Instant now) const;
@@ -77,7 +77,7 @@ class TaskMachine final : public session::ClaimMachine {
   void stop_watches();
   void lose(Error reason);
   void leave(Error error) override;
-  void settle_abandoned(const Result<TxnResult>& answer) override;
+  void settle_abandoned(const Result<TxnResult>& response) override;
 
   const WorkerConfig worker_;
   TakeConfig take_;

@@ -38,8 +38,8 @@ Result<TxnResult> commit(Store& store, const std::string& name, Txn txn) {
 Result<TxnResult> read_task(Store& store, const std::string& name, const std::string& id,
                             std::vector<Op> more = {}) {
   more.emplace(more.begin(), Get{.key = Keys(name).task(id)});
-  Result<TxnResult> answer = commit(store, name, {.success = std::move(more)});
-  if (!answer || key_at(*answer, 0).version != 0) return answer;
+  Result<TxnResult> response = commit(store, name, {.success = std::move(more)});
+  if (!response || key_at(*response, 0).version != 0) return response;
   return Error{Errc::not_found, formatted("the queue {} has no task {}", name, id)};
 }
 
@@ -73,9 +73,9 @@ Txn change_each(const Keys& keys, const std::vector<KeyValue>& records, Change c
   return txn;
 }
 
-Result<std::int64_t> count_changed(const Result<TxnResult>& answer) {
-  if (!answer) return answer.error();
-  return std::ranges::count_if(answer->results, [](const OpResult& result) {
+Result<std::int64_t> count_changed(const Result<TxnResult>& response) {
+  if (!response) return response.error();
+  return std::ranges::count_if(response->results, [](const OpResult& result) {
     const auto* one = std::get_if<TxnResult>(&result);
     return one != nullptr && one->succeeded;
   });
@@ -127,9 +127,9 @@ Result<Changed> change_all(Store& store, const std::string& name, const std::str
 }
 
 Result<void> set(Store& store, const std::string& name, std::string key, std::int64_t number) {
-  const Result<TxnResult> answer =
+  const Result<TxnResult> response =
       commit(store, name, {.success = {Put{std::move(key), std::to_string(number)}}});
-  if (!answer) return answer.error();
+  if (!response) return response.error();
   return {};
 }
 
@@ -209,9 +209,9 @@ Result<std::vector<std::string>> TaskQueue::names(Store& store) {
 
 Result<TaskQueueStatus> TaskQueue::status() const {
   const Keys keys(name_);
-  const Result<TxnResult> answer = commit(*store_, name_, tasks::status_txn(keys));
-  if (!answer) return answer.error();
-  return tasks::status_of(keys, *answer);
+  const Result<TxnResult> response = commit(*store_, name_, tasks::status_txn(keys));
+  if (!response) return response.error();
+  return tasks::status_of(keys, *response);
 }
 
 Result<std::vector<TaskInfo>> TaskQueue::list(TaskState state, std::int64_t limit,
@@ -220,9 +220,9 @@ Result<std::vector<TaskInfo>> TaskQueue::list(TaskState state, std::int64_t limi
   const Keys keys(name_);
   Txn txn{.success = {read_page(keys, state, limit, keys.root() + after)}};
   if (state == TaskState::running) txn.success.emplace_back(read_prefix(keys.claim()));
-  const Result<TxnResult> answer = commit(*store_, name_, std::move(txn));
-  if (!answer) return answer.error();
-  return infos_of(keys, read_at(*answer, 0).kvs, read_at(*answer, 1));
+  const Result<TxnResult> response = commit(*store_, name_, std::move(txn));
+  if (!response) return response.error();
+  return infos_of(keys, read_at(*response, 0).kvs, read_at(*response, 1));
 }
 
 Result<std::vector<TaskInfo>> TaskQueue::list_all(TaskState state) const {
@@ -242,24 +242,24 @@ Result<std::vector<TaskInfo>> TaskQueue::list_all(TaskState state) const {
 
 Result<TaskInfo> TaskQueue::find(const std::string& id) const {
   const Keys keys(name_);
-  const Result<TxnResult> answer = read_task(*store_, name_, id, {read_prefix(keys.claim())});
-  if (!answer) return answer.error();
-  return infos_of(keys, read_at(*answer, 0).kvs, read_at(*answer, 1)).front();
+  const Result<TxnResult> response = read_task(*store_, name_, id, {read_prefix(keys.claim())});
+  if (!response) return response.error();
+  return infos_of(keys, read_at(*response, 0).kvs, read_at(*response, 1)).front();
 }
 
 Result<TaskDetails> TaskQueue::details(const std::string& id) const {
   enum Read : std::uint8_t { kRecord, kClaims, kPayload, kCheckpoint, kOutput };
   const Keys keys(name_);
-  const Result<TxnResult> answer = read_task(*store_, name_, id,
-                                             {read_prefix(keys.claim()), Get{keys.payload(id)},
-                                              Get{keys.checkpoint(id)}, Get{keys.output(id)}});
-  if (!answer) return answer.error();
-  const KeyValue& record = key_at(*answer, kRecord);
-  TaskDetails details{.info = infos_of(keys, {record}, read_at(*answer, kClaims)).front(),
-                      .payload = key_at(*answer, kPayload).value};
-  if (const KeyValue& saved = key_at(*answer, kCheckpoint); saved.version != 0)
+  const Result<TxnResult> response = read_task(*store_, name_, id,
+                                               {read_prefix(keys.claim()), Get{keys.payload(id)},
+                                                Get{keys.checkpoint(id)}, Get{keys.output(id)}});
+  if (!response) return response.error();
+  const KeyValue& record = key_at(*response, kRecord);
+  TaskDetails details{.info = infos_of(keys, {record}, read_at(*response, kClaims)).front(),
+                      .payload = key_at(*response, kPayload).value};
+  if (const KeyValue& saved = key_at(*response, kCheckpoint); saved.version != 0)
     details.checkpoint = saved.value;
-  if (Record::of(record).has_output) details.output = key_at(*answer, kOutput).value;
+  if (Record::of(record).has_output) details.output = key_at(*response, kOutput).value;
   return details;
 }
 
@@ -280,32 +280,32 @@ Result<std::vector<std::string>> TaskQueue::done_ids() const {
 
 Result<bool> TaskQueue::is_done(const std::string& id) const {
   const Keys keys(name_);
-  const Result<TxnResult> answer =
+  const Result<TxnResult> response =
       commit(*store_, name_, {.success = {Get{keys.done(0, id)}, Get{keys.done(1, id)}}});
-  if (!answer) return answer.error();
-  return key_at(*answer, 0).version != 0 || key_at(*answer, 1).version != 0;
+  if (!response) return response.error();
+  return key_at(*response, 0).version != 0 || key_at(*response, 1).version != 0;
 }
 
 Result<std::string> TaskQueue::payload(const std::string& id) const {
-  const Result<TxnResult> answer =
+  const Result<TxnResult> response =
       read_task(*store_, name_, id, {Get{.key = Keys(name_).payload(id)}});
-  if (!answer) return answer.error();
-  return key_at(*answer, 1).value;
+  if (!response) return response.error();
+  return key_at(*response, 1).value;
 }
 
 Result<void> TaskQueue::retry(const std::string& id) const {
   for (;;) {
-    Result<TxnResult> answer = read_task(*store_, name_, id);
-    if (!answer) return answer.error();
-    const KeyValue& task = key_at(*answer, 0);
+    Result<TxnResult> response = read_task(*store_, name_, id);
+    if (!response) return response.error();
+    const KeyValue& task = key_at(*response, 0);
     const TaskState state = Record::of(task).state();
     if (state == TaskState::waiting || state == TaskState::running) {
       const char* what = state == TaskState::waiting ? " is waiting" : " is running";
       return Error{Errc::refused, formatted("the task {}{}, so it needs no retry", id, what)};
     }
-    answer = session::commit(*store_, tasks::retry_txn(Keys(name_), task));
-    if (!answer) return answer.error();
-    if (answer->succeeded) return {};
+    response = session::commit(*store_, tasks::retry_txn(Keys(name_), task));
+    if (!response) return response.error();
+    if (response->succeeded) return {};
   }
 }
 
@@ -315,10 +315,10 @@ Result<std::int64_t> TaskQueue::retry_failed() const {
 
 Result<void> TaskQueue::remove(const std::string& id) const {
   for (;;) {
-    const Result<TxnResult> answer = read_task(*store_, name_, id);
-    if (!answer) return answer.error();
+    const Result<TxnResult> response = read_task(*store_, name_, id);
+    if (!response) return response.error();
     const Result<std::int64_t> removed =
-        remove_tasks(*store_, Keys(name_), read_at(*answer, 0).kvs);
+        remove_tasks(*store_, Keys(name_), read_at(*response, 0).kvs);
     if (!removed) return removed.error();
     if (*removed == 1) return {};
   }
@@ -369,15 +369,15 @@ Result<void> TaskQueue::remove_stale_output() const {
 
 Result<void> TaskQueue::remove_queue() const {
   const Keys keys(name_);
-  const Result<TxnResult> answer =
+  const Result<TxnResult> response =
       commit(*store_, name_,
              {.compares = {tasks::none_between(keys.task(), prefix_end(keys.task())),
                            tasks::none_between(keys.worker(), prefix_end(keys.worker()))},
               // `prev_kv` makes commit() also revoke the lease of the timer key.
               .success = {Delete{.key = keys.timer(), .prev_kv = true},
                           Delete{keys.root(), prefix_end(keys.root())}}});
-  if (!answer) return answer.error();
-  if (answer->succeeded) return {};
+  if (!response) return response.error();
+  if (response->succeeded) return {};
   return Error{Errc::refused, "the queue " + name_ + " still has tasks or workers"};
 }
 
@@ -399,10 +399,10 @@ Result<TaskQueueStatus> TaskQueue::wait(const TaskWaitOptions& options) const {
   const Instant began = executor.now();
   const Instant deadline = options.deadline.value_or(Instant::max());
   // Allow time for one status read, even if the deadline has already passed.
-  const Instant last_answer_at = std::max(deadline, began + 2 * kStatusInterval);
+  const Instant last_response_at = std::max(deadline, began + 2 * kStatusInterval);
   for (;;) {
     Result<TaskQueueStatus> read = [&] {
-      const session::ScopedCallLimit limit(last_answer_at, options.stop);
+      const session::ScopedCallLimit limit(last_response_at, options.stop);
       return status();
     }();
     if (read && options.on_status) options.on_status(*read);

@@ -24,7 +24,7 @@ namespace conclave {
 
 struct NewTask {
   std::string id{};       // 1 to 256 bytes of UTF-8, without control characters
-  std::string payload{};  // any bytes, up to Task::kLargestPayload
+  std::string payload{};  // any bytes, up to Task::kPayloadMax
 };
 
 struct AddOptions {

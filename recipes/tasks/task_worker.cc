@@ -16,16 +16,16 @@ namespace {
 using Taken = tasks::Worker::Taken;
 
 constexpr Duration kCloseTimeout = std::chrono::seconds(2);
-constexpr std::size_t kLongestLabel = 1000;
+constexpr std::size_t kLabelMax = 1000;
 
 Result<void> check(const tasks::WorkerConfig& config) {
   const TaskWorkerOptions& options = config.options;
   if (options.initial_limit < 0 || options.retries < 0 || options.retry_pause.count() < 0) {
     return Error{Errc::invalid_argument, "a limit, retries and their pause must not be negative"};
   }
-  if (options.label.size() > kLongestLabel) {
+  if (options.label.size() > kLabelMax) {
     return Error{Errc::invalid_argument,
-                 formatted("a label must not be longer than {} bytes", kLongestLabel)};
+                 formatted("a label must not be longer than {} bytes", kLabelMax)};
   }
   return tasks::check_name(config.name);
 }

@@ -115,7 +115,7 @@ void Worker::list_keys(session::KeySet& keys) const {
     if (take->claim) keys.insert(take->state->lock_key);
   }
   // A give-back deletes its lock key together with the reserved claims, which must not outlast it.
-  keys.insert(open_give_backs_.begin(), open_give_backs_.end());
+  keys.insert(open_releases_.begin(), open_releases_.end());
 }
 
 void Worker::advance() {
@@ -143,12 +143,12 @@ void Worker::advance() {
       const bool is_in_group = is_registered_ && pause_timer_ == 0;
       finish(take, is_in_group ? timeout_of(*take)
                                : session::error_of_wait(last_error_, take->timeout()));
-    } else if (pause_timer_ != 0 || !open_give_backs_.empty() || is_closed_) {
+    } else if (pause_timer_ != 0 || !open_releases_.empty() || is_closed_) {
       // Wait. While an attempt is being returned to the queue, the queue may wrongly look empty.
     } else if (!lock_session_) {
       open_lock_session();
     } else if (has_leader[take->config.until_empty] && !take->config.only_if_free && !is_late) {
-      group_size = std::min(group_size + 1, kLargestGroup - 1);
+      group_size = std::min(group_size + 1, kGroupMax - 1);
     } else if (is_registered_) {
       start(take);
       has_leader[take->config.until_empty] |= has_groups && take->leads_group();
@@ -217,10 +217,10 @@ void Worker::register_worker() {
   }
   const Duration timeout = std::max(machine::kRequestTimeout, store_.write_timeout());
   store_.txn(std::move(txn), store_.executor().now() + timeout,
-             machine::if_alive(*this, [this, lease](const Result<TxnResult>& answer) {
+             machine::if_alive(*this, [this, lease](const Result<TxnResult>& response) {
                if (!lock_session_ || lock_session_->lease() != lease) return;
-               if (!answer) return on_setback(answer.error());
-               const auto good = check_stored_limit(config_, *answer, store_.key_namespace());
+               if (!response) return on_setback(response.error());
+               const auto good = check_stored_limit(config_, *response, store_.key_namespace());
                if (!good) return on_setback(good.error());
                is_registered_ = true;
                look_for_stray_keys(lease, {});
@@ -236,11 +236,11 @@ void Worker::look_for_stray_keys(LeaseId lease, std::vector<std::int64_t> suspec
     return lock_session_ && lock_session_->lease() == lease;
   };
   const auto judge = [this, lease, is_current,
-                      suspects = std::move(suspects)](const Result<TxnResult>& answer) {
+                      suspects = std::move(suspects)](const Result<TxnResult>& response) {
     if (!is_current()) return;
-    if (!answer) return look_for_stray_keys(lease, suspects);
+    if (!response) return look_for_stray_keys(lease, suspects);
     std::vector<std::int64_t> strays;
-    for (const KeyValue& kv : read_at(*answer, 0).kvs) {
+    for (const KeyValue& kv : read_at(*response, 0).kvs) {
       const auto owns_it = [&kv](const auto& take) {
         return take->state && take->state->lock_key == kv.key &&
                kv.create_revision > take->began_after_revision;
@@ -388,13 +388,13 @@ void Worker::finish(const std::shared_ptr<Take>& take, Result<std::shared_ptr<At
 
 void Worker::clean_up(const Core& session, const std::shared_ptr<AttemptState>& state) {
   if (state->has_failed) hints_->restraint.on_end(*state->has_failed, store_.executor().now());
-  if (state->owes_give_back && !state->has_ended) {
-    const auto open = open_give_backs_.insert(state->lock_key);
-    const auto give_back = std::make_shared<GiveBackMachine>(state);
+  if (state->owes_release && !state->has_ended) {
+    const auto open = open_releases_.insert(state->lock_key);
+    const auto give_back = std::make_shared<ReleaseMachine>(state);
     session->enlist(give_back);
     const auto done = [self = shared_from_this(), session, give_back, open](const Result<void>&) {
       session->dismiss(give_back);
-      self->open_give_backs_.erase(open);
+      self->open_releases_.erase(open);
       self->advance();
       self->report_if_closed();
     };
@@ -415,7 +415,7 @@ void Worker::close(std::function<void()> done) {
 }
 
 void Worker::report_if_closed() {
-  if (!takes_.empty() || !open_give_backs_.empty() || closing_sessions_ > 0) return;
+  if (!takes_.empty() || !open_releases_.empty() || closing_sessions_ > 0) return;
   if (const auto done = std::exchange(on_closed_, nullptr)) done();
 }
 

@@ -28,7 +28,7 @@ namespace {
 constexpr std::chrono::milliseconds kMemberTimeout(2'000);
 
 // What is behind an endpoint. The ids are 0 if they are not known.
-struct EndpointAnswer {
+struct EndpointResponse {
   Result<etcdserverpb::StatusResponse> status;
   std::uint64_t cluster_id = 0;
   std::uint64_t member_id = 0;
@@ -39,7 +39,7 @@ struct EndpointAnswer {
   }
   bool leads() const { return status && status->leader() == member_id; }
 };
-using EndpointAnswers = std::vector<std::pair<std::string, EndpointAnswer>>;
+using EndpointResponses = std::vector<std::pair<std::string, EndpointResponse>>;
 
 // Uses a client of its own, which sends no token.
 std::optional<ResponseHeader> ask_identity(const Client& client, const std::string& endpoint,
@@ -56,32 +56,33 @@ std::optional<ResponseHeader> ask_identity(const Client& client, const std::stri
   return reply && *reply ? client::identity_in(**reply) : std::nullopt;
 }
 
-EndpointAnswer ask_endpoint(Client& client, const std::string& endpoint,
-                            const CallOptions& options) {
-  EndpointAnswer answer{client::call_at<api::StatusCall>(client, endpoint, {}, options)};
-  if (answer.status) {
-    answer.cluster_id = answer.status->header().cluster_id();
-    answer.member_id = answer.status->header().member_id();
-  } else if (answer.is_refused() || !client.options().user.empty()) {
+EndpointResponse ask_endpoint(Client& client, const std::string& endpoint,
+                              const CallOptions& options) {
+  EndpointResponse response{client::call_at<api::StatusCall>(client, endpoint, {}, options)};
+  if (response.status) {
+    response.cluster_id = response.status->header().cluster_id();
+    response.member_id = response.status->header().member_id();
+  } else if (response.is_refused() || !client.options().user.empty()) {
     // Another cluster refuses our token, or waits in vain to learn of it.
     const ResponseHeader identity =
         ask_identity(client, endpoint, options).value_or(ResponseHeader());
-    answer.cluster_id = identity.cluster_id;
-    answer.member_id = identity.member_id;
+    response.cluster_id = identity.cluster_id;
+    response.member_id = identity.member_id;
   }
-  return answer;
+  return response;
 }
 
 void ask_at_once(Client& client, const std::vector<std::string>& endpoints,
-                 const CallOptions& options, EndpointAnswers& answers) {
-  std::vector<std::future<EndpointAnswer>> asked;
+                 const CallOptions& options, EndpointResponses& responses) {
+  std::vector<std::future<EndpointResponse>> asked;
   asked.reserve(endpoints.size());
   for (const std::string& endpoint : endpoints) {
     // If no thread can be started, get() asks.
     asked.push_back(std::async(std::launch::async | std::launch::deferred, ask_endpoint,
                                std::ref(client), endpoint, options));
   }
-  for (std::size_t i = 0; i < asked.size(); ++i) answers.emplace_back(endpoints[i], asked[i].get());
+  for (std::size_t i = 0; i < asked.size(); ++i)
+    responses.emplace_back(endpoints[i], asked[i].get());
 }
 
 bool is_absent_founder(const etcdserverpb::Member& member) {
@@ -129,10 +130,10 @@ bool are_copies(Client& client, const std::string& one, const std::string& other
 
 // --force-new-cluster keeps the id of the cluster, but drops the other members. Those still list
 // the survivor, so only its own list shows the split.
-bool has_given_up(Client& client, const std::string& endpoint, const EndpointAnswer& answer,
-                  const EndpointAnswer& own, const CallOptions& options) {
-  if (!answer.status || !own.status || own.status->leader() == 0 || answer.status->leader() == 0 ||
-      own.status->leader() == answer.status->leader()) {
+bool has_given_up(Client& client, const std::string& endpoint, const EndpointResponse& response,
+                  const EndpointResponse& own, const CallOptions& options) {
+  if (!response.status || !own.status || own.status->leader() == 0 ||
+      response.status->leader() == 0 || own.status->leader() == response.status->leader()) {
     return false;
   }
   const auto list = client::call_at<api::MemberListCall>(client, endpoint, {}, options);
@@ -143,33 +144,33 @@ bool has_given_up(Client& client, const std::string& endpoint, const EndpointAns
 
 // Takes the answers of other clusters out of `answers`, and names their endpoints in `cluster`.
 void separate_foreign(Client& client, std::uint64_t listing_cluster, const CallOptions& options,
-                      EndpointAnswers& answers, ClusterState& cluster) {
-  const auto is_listed = [&cluster](const EndpointAnswer& answer) {
-    return std::ranges::count(cluster.members, answer.member_id, &MemberState::id) > 0;
+                      EndpointResponses& responses, ClusterState& cluster) {
+  const auto is_listed = [&cluster](const EndpointResponse& response) {
+    return std::ranges::count(cluster.members, response.member_id, &MemberState::id) > 0;
   };
-  auto first = std::ranges::find_if(answers, [&](const auto& one) {
+  auto first = std::ranges::find_if(responses, [&](const auto& one) {
     return is_listed(one.second) && one.second.cluster_id != 0 &&
            (listing_cluster == 0 || one.second.cluster_id == listing_cluster);
   });
-  if (first == answers.end()) {
+  if (first == responses.end()) {
     first =
-        std::ranges::find_if(answers, [](const auto& one) { return one.second.cluster_id != 0; });
+        std::ranges::find_if(responses, [](const auto& one) { return one.second.cluster_id != 0; });
   }
-  if (first == answers.end()) return;
+  if (first == responses.end()) return;
   const auto& [own_endpoint, own] = *first;
   cluster.own_endpoint = own_endpoint;
-  for (const auto& [endpoint, answer] : answers) {
-    if (answer.cluster_id == 0 || endpoint == cluster.own_endpoint) continue;
-    const bool has_seceded = (is_listed(own) && answer.leads() && !is_listed(answer)) ||
-                             has_given_up(client, endpoint, answer, own, options) ||
-                             has_given_up(client, own_endpoint, own, answer, options);
-    if (answer.cluster_id != own.cluster_id || has_seceded ||
-        (answer.member_id == own.member_id &&
+  for (const auto& [endpoint, response] : responses) {
+    if (response.cluster_id == 0 || endpoint == cluster.own_endpoint) continue;
+    const bool has_seceded = (is_listed(own) && response.leads() && !is_listed(response)) ||
+                             has_given_up(client, endpoint, response, own, options) ||
+                             has_given_up(client, own_endpoint, own, response, options);
+    if (response.cluster_id != own.cluster_id || has_seceded ||
+        (response.member_id == own.member_id &&
          are_copies(client, cluster.own_endpoint, endpoint, own.member_id, options))) {
       cluster.foreign_endpoints.push_back(endpoint);
     }
   }
-  std::erase_if(answers, [&cluster](const auto& one) {
+  std::erase_if(responses, [&cluster](const auto& one) {
     return std::ranges::count(cluster.foreign_endpoints, one.first) > 0;
   });
 }
@@ -178,22 +179,22 @@ void separate_foreign(Client& client, std::uint64_t listing_cluster, const CallO
 // listed member is that member, on the other side of a restore, and gets its id in `heard`.
 void recognize_restored(Client& client, const etcdserverpb::MemberListResponse& list,
                         const CallOptions& options, const ClusterState& cluster,
-                        EndpointAnswers& heard) {
-  for (auto& [endpoint, answer] : heard) {
+                        EndpointResponses& heard) {
+  for (auto& [endpoint, response] : heard) {
     if (std::ranges::count(cluster.foreign_endpoints, endpoint) == 0) continue;
     const auto other = client::call_at<api::MemberListCall>(client, endpoint, {}, options);
     if (!other) continue;
     for (const etcdserverpb::Member& self : other->members()) {
       for (const etcdserverpb::Member& one : list.members()) {
-        if (self.id() == answer.member_id && std::ranges::equal(one.peerurls(), self.peerurls()))
-          answer.member_id = one.id();
+        if (self.id() == response.member_id && std::ranges::equal(one.peerurls(), self.peerurls()))
+          response.member_id = one.id();
       }
     }
   }
 }
 
-bool has_answered(const EndpointAnswers& answers, std::uint64_t member_id) {
-  return std::ranges::any_of(answers,
+bool has_answered(const EndpointResponses& responses, std::uint64_t member_id) {
+  return std::ranges::any_of(responses,
                              [&](const auto& one) { return one.second.member_id == member_id; });
 }
 
@@ -201,7 +202,7 @@ bool has_answered(const EndpointAnswers& answers, std::uint64_t member_id) {
 // far, also those of other clusters. Adds the answers of the members that it finds to `answers`.
 void find_misaddressed(Client& client, const etcdserverpb::MemberListResponse& list,
                        const ClusterState& before, const CallOptions& options,
-                       const EndpointAnswers& heard, EndpointAnswers& answers,
+                       const EndpointResponses& heard, EndpointResponses& responses,
                        ClusterState& cluster) {
   // The console asks again and again, so it spends little on a member that it has missed before.
   constexpr int kRetriesAfterMiss = 2;
@@ -221,23 +222,23 @@ void find_misaddressed(Client& client, const etcdserverpb::MemberListResponse& l
       member->wrong_address = located.error().message;
       continue;
     }
-    EndpointAnswer answer{link.call<api::StatusCall>(), address.cluster_id, address.member_id};
-    if (answer.status || answer.is_refused())
-      answers.emplace_back(link.endpoint(), std::move(answer));
+    EndpointResponse response{link.call<api::StatusCall>(), address.cluster_id, address.member_id};
+    if (response.status || response.is_refused())
+      responses.emplace_back(link.endpoint(), std::move(response));
   }
 }
 
 // Members that start empty with their former flags found a cluster with the same ids as before. A
 // member that still has its data refuses their Raft leader, and so looks as if it were cut off. But
 // a member that is only cut off cannot be ahead of the leader, or have data without having joined.
-bool has_other_history(Client& client, const EndpointAnswer& answer, const EndpointAnswers& answers,
-                       const CallOptions& options) {
+bool has_other_history(Client& client, const EndpointResponse& response,
+                       const EndpointResponses& responses, const CallOptions& options) {
   constexpr std::int64_t kEmptyStoreRevision = 1;
-  if (!answer.status || answer.status->leader() != 0) return false;
-  const std::int64_t revision = answer.status->header().revision();
+  if (!response.status || response.status->leader() != 0) return false;
+  const std::int64_t revision = response.status->header().revision();
   const auto leader =
-      std::ranges::find_if(answers, [](const auto& one) { return one.second.leads(); });
-  if (leader == answers.end() || revision <= kEmptyStoreRevision) return false;
+      std::ranges::find_if(responses, [](const auto& one) { return one.second.leads(); });
+  if (leader == responses.end() || revision <= kEmptyStoreRevision) return false;
   MemberLink link(client, {leader->first, leader->second.cluster_id, leader->second.member_id},
                   options);
   // The leader is asked again, because its first answer may be older than the member's.
@@ -247,20 +248,21 @@ bool has_other_history(Client& client, const EndpointAnswer& answer, const Endpo
   // After a restore, every member has data before it has joined. Empty members never get this far.
   if (status->header().revision() >= api::kRevisionBump) return false;
   const auto list = link.call<api::MemberListCall>();
-  return list && std::ranges::any_of(list->members(), [&answer](const etcdserverpb::Member& one) {
-           return one.id() == answer.member_id && is_absent_founder(one);
+  return list && std::ranges::any_of(list->members(), [&response](const etcdserverpb::Member& one) {
+           return one.id() == response.member_id && is_absent_founder(one);
          });
 }
 
 // Marks the members that run with other data, under the cluster's id or under another one.
-void find_splits(Client& client, const CallOptions& options, const EndpointAnswers& heard,
-                 const EndpointAnswers& answers, ClusterState& cluster) {
+void find_splits(Client& client, const CallOptions& options, const EndpointResponses& heard,
+                 const EndpointResponses& responses, ClusterState& cluster) {
   for (MemberState& member : cluster.members) {
-    const bool is_in_cluster = has_answered(answers, member.id);
-    for (const auto& [endpoint, answer] : is_in_cluster ? answers : heard) {
-      if (answer.member_id != member.id) continue;
-      if (!is_in_cluster || has_other_history(client, answer, answers, options)) {
-        member.split = MemberState::Split{answer.status ? answer.status->header().revision() : 0};
+    const bool is_in_cluster = has_answered(responses, member.id);
+    for (const auto& [endpoint, response] : is_in_cluster ? responses : heard) {
+      if (response.member_id != member.id) continue;
+      if (!is_in_cluster || has_other_history(client, response, responses, options)) {
+        member.split =
+            MemberState::Split{response.status ? response.status->header().revision() : 0};
         member.role = MemberState::Role::unknown;
         member.knows_leader = false;
         if (member.address.empty()) member.address = endpoint;
@@ -292,36 +294,37 @@ void describe_member(MemberState& member, const etcdserverpb::StatusResponse& st
 }
 
 // The answers from before and after a hand-over name two leaders, so those members are asked again.
-void confirm_leaders(Client& client, const CallOptions& options, EndpointAnswers& answers) {
-  if (std::ranges::count_if(answers, [](const auto& one) { return one.second.leads(); }) < 2)
+void confirm_leaders(Client& client, const CallOptions& options, EndpointResponses& responses) {
+  if (std::ranges::count_if(responses, [](const auto& one) { return one.second.leads(); }) < 2)
     return;
-  for (auto& [endpoint, answer] : answers) {
-    if (!answer.leads()) continue;
-    MemberLink link(client, {endpoint, answer.cluster_id, answer.member_id}, options);
-    if (auto status = link.call<api::StatusCall>()) answer.status = std::move(status);
+  for (auto& [endpoint, response] : responses) {
+    if (!response.leads()) continue;
+    MemberLink link(client, {endpoint, response.cluster_id, response.member_id}, options);
+    if (auto status = link.call<api::StatusCall>()) response.status = std::move(status);
   }
 }
 
 // etcd does not say that it is stalled. So a member that lacks entries has to apply one.
 void find_stalled_etcd(Client& client, const ClusterState& before, const CallOptions& options,
-                       const EndpointAnswers& answers, ClusterState& cluster) {
+                       const EndpointResponses& responses, ClusterState& cluster) {
   const client::MemberError stall{
       client::MemberError::Kind::stalled,
       "stalled: it applies none of the cluster's new entries; it may be waiting for a snapshot"};
   const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(5);
-  for (const auto& [endpoint, answer] : answers) {
-    const auto member = std::ranges::find(cluster.members, answer.member_id, &MemberState::id);
-    if (!answer.status || member == cluster.members.end() || !member->is_etcd || member->lag == 0 ||
-        !member->knows_leader || answer.status->islearner() || !member->errors.empty()) {
+  for (const auto& [endpoint, response] : responses) {
+    const auto member = std::ranges::find(cluster.members, response.member_id, &MemberState::id);
+    if (!response.status || member == cluster.members.end() || !member->is_etcd ||
+        member->lag == 0 || !member->knows_leader || response.status->islearner() ||
+        !member->errors.empty()) {
       continue;
     }
     // The console asks again and again, and does not wait for the same stall twice.
     const auto earlier = std::ranges::find(before.members, member->id, &MemberState::id);
     const bool is_known = earlier != before.members.end() &&
                           earlier->errors == std::vector{stall} && earlier->lag <= member->lag;
-    MemberLink link(client, {endpoint, answer.cluster_id, answer.member_id}, options);
+    MemberLink link(client, {endpoint, response.cluster_id, response.member_id}, options);
     for (auto status = link.call<api::StatusCall>();
-         status && status->raftappliedindex() == answer.status->raftappliedindex();
+         status && status->raftappliedindex() == response.status->raftappliedindex();
          status = link.call<api::StatusCall>()) {
       if (is_known || std::chrono::steady_clock::now() >= end) {
         member->errors = {stall};
@@ -332,26 +335,27 @@ void find_stalled_etcd(Client& client, const ClusterState& before, const CallOpt
   }
 }
 
-void find_stale_endpoints(const EndpointAnswers& answers, ClusterState& cluster) {
+void find_stale_endpoints(const EndpointResponses& responses, ClusterState& cluster) {
   const auto is_silent = [](const MemberState& one) {
     return one.role == MemberState::Role::unreachable;
   };
   if (cluster.members.empty() || std::ranges::any_of(cluster.members, is_silent)) return;
-  for (const auto& [endpoint, answer] : answers) {
-    if (answer.member_id == 0 && !answer.is_refused()) cluster.stale_endpoints.push_back(endpoint);
+  for (const auto& [endpoint, response] : responses) {
+    if (response.member_id == 0 && !response.is_refused())
+      cluster.stale_endpoints.push_back(endpoint);
   }
 }
 
 // Compares each member's revocations with those of all members together. If no member reports any
 // list, only the roles show them, and only an administrator may list those.
 void find_lacking_revocations(Client& client, const CallOptions& options,
-                              const EndpointAnswers& answers, ClusterState& cluster) {
+                              const EndpointResponses& responses, ClusterState& cluster) {
   std::vector<std::pair<MemberState*, tls::RevocationList>> lists;
   tls::RevocationList all;
-  for (const auto& [endpoint, answer] : answers) {
-    const auto member = std::ranges::find(cluster.members, answer.member_id, &MemberState::id);
-    if (!answer.status || member == cluster.members.end() || member->is_etcd) continue;
-    const auto report = api::revocation_report_of(*answer.status);
+  for (const auto& [endpoint, response] : responses) {
+    const auto member = std::ranges::find(cluster.members, response.member_id, &MemberState::id);
+    if (!response.status || member == cluster.members.end() || member->is_etcd) continue;
+    const auto report = api::revocation_report_of(*response.status);
     if (report && report->is_proxy) continue;
     member->enforces_revocations = report.has_value();
     lists.emplace_back(&*member,
@@ -401,47 +405,48 @@ ClusterState read_cluster(Client& client, const ClusterState& before, const std:
   ClusterState cluster;
   const auto list = list_members(client, before, options, cluster.members);
   // The endpoints come first: what the members advertise may not be reachable from here.
-  EndpointAnswers answers;
-  ask_at_once(client, client.options().endpoints, options, answers);
+  EndpointResponses responses;
+  ask_at_once(client, client.options().endpoints, options, responses);
   std::vector<std::string> remaining;
   for (const MemberState& member : cluster.members) {
     const auto is_it = [&member](const auto& one) {
       return one.second.member_id == member.id || is_address_of(member, one.first);
     };
-    if (!member.address.empty() && std::ranges::none_of(answers, is_it)) {
+    if (!member.address.empty() && std::ranges::none_of(responses, is_it)) {
       remaining.push_back(member.address);
     }
   }
-  ask_at_once(client, remaining, options, answers);
-  EndpointAnswers heard = answers;
-  separate_foreign(client, list.header().cluster_id(), options, answers, cluster);
+  ask_at_once(client, remaining, options, responses);
+  EndpointResponses heard = responses;
+  separate_foreign(client, list.header().cluster_id(), options, responses, cluster);
   recognize_restored(client, list, options, cluster, heard);
-  find_misaddressed(client, list, before, options, heard, answers, cluster);
-  find_splits(client, options, heard, answers, cluster);
-  confirm_leaders(client, options, answers);
+  find_misaddressed(client, list, before, options, heard, responses, cluster);
+  find_splits(client, options, heard, responses, cluster);
+  confirm_leaders(client, options, responses);
   std::uint64_t newest_index = 0;
-  for (const auto& [endpoint, answer] : answers) {
-    const auto member = std::ranges::find(cluster.members, answer.member_id, &MemberState::id);
-    if (!answer.status || (member != cluster.members.end() && member->split)) continue;
-    newest_index = std::max<std::uint64_t>(newest_index, answer.status->raftindex());
-    cluster.revision = std::max<std::int64_t>(cluster.revision, answer.status->header().revision());
-    cluster.has_leader = cluster.has_leader || answer.status->leader() != 0;
+  for (const auto& [endpoint, response] : responses) {
+    const auto member = std::ranges::find(cluster.members, response.member_id, &MemberState::id);
+    if (!response.status || (member != cluster.members.end() && member->split)) continue;
+    newest_index = std::max<std::uint64_t>(newest_index, response.status->raftindex());
+    cluster.revision =
+        std::max<std::int64_t>(cluster.revision, response.status->header().revision());
+    cluster.has_leader = cluster.has_leader || response.status->leader() != 0;
   }
   for (MemberState& member : cluster.members) {
     if (member.split) member.split->cluster_revision = cluster.revision;
-    for (const auto& [endpoint, answer] : answers) {
-      if (answer.status && answer.member_id == member.id) {
-        describe_member(member, *answer.status, newest_index);
+    for (const auto& [endpoint, response] : responses) {
+      if (response.status && response.member_id == member.id) {
+        describe_member(member, *response.status, newest_index);
         break;
       }
-      const bool is_it =
-          answer.member_id != 0 ? answer.member_id == member.id : is_address_of(member, endpoint);
-      if (is_it && answer.is_refused()) member.role = MemberState::Role::unknown;
+      const bool is_it = response.member_id != 0 ? response.member_id == member.id
+                                                 : is_address_of(member, endpoint);
+      if (is_it && response.is_refused()) member.role = MemberState::Role::unknown;
     }
   }
-  find_stalled_etcd(client, before, options, answers, cluster);
-  find_stale_endpoints(answers, cluster);
-  find_lacking_revocations(client, options, answers, cluster);
+  find_stalled_etcd(client, before, options, responses, cluster);
+  find_stale_endpoints(responses, cluster);
+  find_lacking_revocations(client, options, responses, cluster);
   measure_history(client, options, cluster);
   if (has_key_in_ca_file(client.options())) cluster.ca_file_with_key = client.options().tls.ca_file;
   cluster.certificate_warning = client::expiry_warning(client.options().tls.cert_file);
@@ -451,12 +456,12 @@ ClusterState read_cluster(Client& client, const ClusterState& before, const std:
 std::map<std::uint64_t, std::string> read_fingerprints(Client& client, std::uint64_t cluster_id,
                                                        const std::vector<std::string>& endpoints,
                                                        const CallOptions& options) {
-  EndpointAnswers answers;
-  ask_at_once(client, endpoints, options, answers);
+  EndpointResponses responses;
+  ask_at_once(client, endpoints, options, responses);
   std::map<std::uint64_t, std::string> fingerprints;
-  for (const auto& [endpoint, answer] : answers) {
-    if (!answer.status || answer.cluster_id != cluster_id) continue;
-    fingerprints[answer.member_id] = api::fingerprint_of(*answer.status);
+  for (const auto& [endpoint, response] : responses) {
+    if (!response.status || response.cluster_id != cluster_id) continue;
+    fingerprints[response.member_id] = api::fingerprint_of(*response.status);
   }
   return fingerprints;
 }

@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::size_t kOperationsInTxn = 100;  // a store takes 128 by default
 
-bool lacks_right(const Error& error) {
+bool lacks_permission(const Error& error) {
   return error.reason == ErrorReason::missing_right;
 }
 
@@ -40,13 +40,13 @@ std::string common_name_in(const std::string& file) {
 }
 
 // Every user may ask for its own roles, and for their permissions.
-Result<Grants> rights_by_roles(Client& client, const std::string& user_name,
-                               const CallOptions& options) {
+Result<Grants> permissions_by_roles(Client& client, const std::string& user_name,
+                                    const CallOptions& options) {
   etcdserverpb::AuthUserGetRequest user;
   user.set_name(user_name);
   const auto roles = client::call<api::UserGetCall>(client, user, options);
   if (!roles) return roles.error();
-  Grants rights;
+  Grants permissions;
   for (const std::string& name : roles->roles()) {
     if (name == "root") return Grants{all_keys(), all_keys()};
     etcdserverpb::AuthRoleGetRequest role;
@@ -57,28 +57,28 @@ Result<Grants> rights_by_roles(Client& client, const std::string& user_name,
       const auto range = KeyRange::of_request(permission.key(), permission.range_end())
                              .seen_from(client.options().key_namespace);
       if (!range) continue;
-      if (permission.permtype() != authpb::Permission::WRITE) rights.reads.push_back(*range);
-      if (permission.permtype() != authpb::Permission::READ) rights.writes.push_back(*range);
+      if (permission.permtype() != authpb::Permission::WRITE) permissions.reads.push_back(*range);
+      if (permission.permtype() != authpb::Permission::READ) permissions.writes.push_back(*range);
     }
   }
-  return Grants{merged(std::move(rights.reads)), merged(std::move(rights.writes))};
+  return Grants{merged(std::move(permissions.reads)), merged(std::move(permissions.writes))};
 }
 
 // Behind a proxy, the store may know the client by another name than that of its certificate. The
 // client can then only try.
-Result<Grants> rights_by_certificate(Client& client, const KeyRanges& tried,
-                                     const CallOptions& options) {
+Result<Grants> permissions_by_certificate(Client& client, const KeyRanges& tried,
+                                          const CallOptions& options) {
   if (const std::string name = user_name_of(client); !name.empty()) {
-    Result<Grants> by_roles = rights_by_roles(client, name, options);
+    Result<Grants> by_roles = permissions_by_roles(client, name, options);
     if (by_roles || machine::is_transient(by_roles.error().code)) return by_roles;
   }
-  Grants rights;
+  Grants permissions;
   for (const KeyRange& range : tried) {
     const auto probed = probe_ranges(client, {range}, options);
-    if (probed) rights.reads.push_back(range);
-    if (!probed && !lacks_right(probed.error())) return probed.error();
+    if (probed) permissions.reads.push_back(range);
+    if (!probed && !lacks_permission(probed.error())) return probed.error();
   }
-  return rights;
+  return permissions;
 }
 
 }  // namespace
@@ -91,9 +91,9 @@ Result<std::int64_t> probe_ranges(Client& client, const KeyRanges& ranges,
     for (; next != ranges.end() && txn.failure.size() < kOperationsInTxn; ++next) {
       txn.failure.emplace_back(Get{.key = next->request_key(), .range_end = next->request_end()});
     }
-    const Result<TxnResult> answer = client.txn(std::move(txn), options);
-    if (!answer) return answer.error();
-    if (next == ranges.end()) return answer->revision;
+    const Result<TxnResult> response = client.txn(std::move(txn), options);
+    if (!response) return response.error();
+    if (next == ranges.end()) return response->revision;
   }
 }
 
@@ -104,12 +104,12 @@ std::string user_name_of(const Client& client) {
 
 Result<Grants> read_grants(Client& client, const KeyRanges& tried, const CallOptions& options) {
   const Result<std::int64_t> all = probe_ranges(client, all_keys(), options);
-  if (!all && !lacks_right(all.error())) return all.error();
+  if (!all && !lacks_permission(all.error())) return all.error();
   const Grants everything{all_keys(), all_keys()};
   if (client.options().user.empty()) {
-    return all ? everything : rights_by_certificate(client, tried, options);
+    return all ? everything : permissions_by_certificate(client, tried, options);
   }
-  Result<Grants> grants = rights_by_roles(client, client.options().user, options);
+  Result<Grants> grants = permissions_by_roles(client, client.options().user, options);
   // While authentication is off, the user need not exist, and the roles mean nothing.
   if (all && !(grants && grants->reads == all_keys())) return everything;
   if (grants) grants->is_of_login = true;

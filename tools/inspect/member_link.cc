@@ -13,7 +13,7 @@ namespace {
 // A load balancer that chooses at random then misses a member in fewer than 1 of 20,000 checks.
 constexpr int kRetriesPerMember = 10;
 
-bool means_own_machine(const Url& url) {
+bool means_own_host(const Url& url) {
   return is_loopback(url.host) || is_wildcard_host(url.host);
 }
 
@@ -25,7 +25,7 @@ std::vector<std::string> alternatives_to(const std::string& url, const etcdserve
   };
   for (const std::string& other : member.clienturls()) add(other);
   // A member that listens on all addresses also serves that port on the host of its peer URL.
-  if (Result<Url> guess = parse_url(url); guess && means_own_machine(*guess)) {
+  if (Result<Url> guess = parse_url(url); guess && means_own_host(*guess)) {
     for (const std::string& peer_url : member.peerurls()) {
       const Result<Url> peer = parse_url(peer_url);
       if (!peer) continue;

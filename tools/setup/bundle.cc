@@ -188,9 +188,9 @@ Result<Bundle> Bundle::decode(std::string_view bytes) {
     return invalid("its certificate does not fit its key, its name or its CA");
   }
   for (const std::string& key : fields.lines("reads"))
-    add_right(bundle.rights, {true, false, session::decode_part(key)});
+    add_permission(bundle.rights, {true, false, session::decode_part(key)});
   for (const std::string& key : fields.lines("writes"))
-    add_right(bundle.rights, {false, true, session::decode_part(key)});
+    add_permission(bundle.rights, {false, true, session::decode_part(key)});
   return bundle;
 }
 

@@ -126,17 +126,17 @@ Result<bool> try_restored_member(const Url& port, const std::optional<Url>& metr
 Result<void> try_client(const Bundle& bundle, const ClientOptions& options) {
   Result<Client> client = Client::connect(options);
   if (!client) return client.error();
-  if (const auto answer = client->txn(Txn()); !answer)
-    return with_cause(answer.error(), bundle.site);
+  if (const auto response = client->txn(Txn()); !response)
+    return with_cause(response.error(), bundle.site);
   for (const Right& right : bundle.rights) {
     // The store checks the rights of both branches, and without a condition it runs only the first.
     Txn txn;
     if (right.reads) txn.success.emplace_back(Get{.key = right.key, .count_only = true});
     if (right.writes) txn.failure.emplace_back(Put{.key = right.key});
-    const Result<TxnResult> answer = client->txn(std::move(txn));
-    if (answer) continue;
-    if (answer.error().code != Errc::permission_denied)
-      return with_cause(answer.error(), bundle.site);
+    const Result<TxnResult> response = client->txn(std::move(txn));
+    if (response) continue;
+    if (response.error().code != Errc::permission_denied)
+      return with_cause(response.error(), bundle.site);
     return Error{Errc::permission_denied, bundle.name + " lacks the right " + right.text() +
                                               "; repeat conclave setup client with its --for"};
   }

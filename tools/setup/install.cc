@@ -42,7 +42,7 @@ bool has_unit(const std::string& name) {
 }
 
 // The packages have installed their units. The tarball's are only copied to this place.
-Result<void> find_missing_units(MachineFacts& machine, bool needs_server) {
+Result<void> find_missing_units(HostFacts& machine, bool needs_server) {
   const std::filesystem::path shipped = "/usr/share/conclave/systemd";
   std::error_code absent;
   for (const auto& file : std::filesystem::directory_iterator(shipped, absent)) {
@@ -92,15 +92,15 @@ bool await_server(const Url& url) {
 }
 
 // Only the server can tell whether its files have anything in them.
-MachineFacts::Store examine_store(const MachineFacts& machine, Bundle::Kind kind,
-                                  const InstallOptions& options) {
-  using enum MachineFacts::Store;
+HostFacts::Store examine_store(const HostFacts& machine, Bundle::Kind kind,
+                               const InstallOptions& options) {
+  using enum HostFacts::Store;
   std::error_code error;
   const bool has_files = !std::filesystem::is_empty(machine.data_directory(), error) &&
                          error != std::errc::no_such_file_or_directory;
-  const MachineFacts::Store if_silent = !has_files                        ? none
-                                        : is_there(machine.unused_mark()) ? unused
-                                                                          : unknown;
+  const HostFacts::Store if_silent = !has_files                        ? none
+                                     : is_there(machine.unused_mark()) ? unused
+                                                                       : unknown;
   std::string url = settings_in(machine.server_settings)["CONCLAVE_LISTEN_CLIENT_URLS"];
   if (url.empty() && machine.is_live()) url = "http://127.0.0.1:2379";
   const Result<std::vector<Url>> urls = parse_urls(url);
@@ -136,12 +136,12 @@ Result<Bundle> read_bundle(const std::string& path) {
   return bytes ? Bundle::decode(*bytes) : bytes.error();
 }
 
-Result<MachineFacts> gather_facts(const Bundle* bundle, const std::filesystem::path& root) {
+Result<HostFacts> gather_facts(const Bundle* bundle, const std::filesystem::path& root) {
   std::error_code unknown;
   const std::filesystem::path top = std::filesystem::absolute(root, unknown);
   if (unknown) return invalid("--root names no directory");
   if (top == "/" && ::geteuid() != 0) return Error{Errc::io, "run this command as root"};
-  MachineFacts machine{
+  HostFacts machine{
       .root = top, .now = std::time(nullptr), .host_name = HolderInfo::of_this_process("").host};
   for (const auto& [path, text] :
        {std::pair(machine.directory() / "ca.pem", &machine.authority),
@@ -185,7 +185,7 @@ Result<void> install(const InstallOptions& options) {
   };
   const Result<Bundle> bundle = read_bundle(options.bundle_path);
   if (!bundle) return refused(bundle.error());
-  Result<MachineFacts> machine = gather_facts(&*bundle, options.root);
+  Result<HostFacts> machine = gather_facts(&*bundle, options.root);
   if (!machine)
     return machine.error().code == Errc::invalid_argument ? machine.error()
                                                           : refused(machine.error());

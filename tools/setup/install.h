@@ -27,6 +27,6 @@ Result<void> install(const InstallOptions& options);
 Result<Bundle> read_bundle(const std::string& path);
 // Inspects the machine, and warns if the machine or the bundle has the CA's private key. `bundle`
 // may be null. Errors: io.
-Result<MachineFacts> gather_facts(const Bundle* bundle, const std::filesystem::path& root);
+Result<HostFacts> gather_facts(const Bundle* bundle, const std::filesystem::path& root);
 
 }  // namespace conclave::setup

@@ -13,7 +13,7 @@
 namespace conclave::setup {
 namespace {
 
-using LocalStore = MachineFacts::Store;
+using LocalStore = HostFacts::Store;
 
 constexpr char kStoppedAdvice[] =
     ". Only conclaved can tell whether the store was ever used, and it is stopped: run systemctl "
@@ -22,12 +22,12 @@ constexpr char kStoppedAdvice[] =
 constexpr char kNamespaceSetting[] = "CONCLAVE_NAMESPACE";
 constexpr char kAutoSyncSetting[] = "CONCLAVE_AUTO_SYNC_INTERVAL";
 
-bool is_configured_as(const Member& member, const MachineFacts& machine) {
+bool is_configured_as(const Member& member, const HostFacts& machine) {
   return machine.server_setting("NAME") == member.name &&
          machine.server_setting("INITIAL_ADVERTISE_PEER_URLS") == member.peer_url().text();
 }
 
-Result<void> check_client(const Bundle& bundle, const MachineFacts& machine) {
+Result<void> check_client(const Bundle& bundle, const HostFacts& machine) {
   const auto is_local = [&](const Member& one) { return is_configured_as(one, machine); };
   const Member* const namesake = bundle.site.find(bundle.name);
   const std::string installed = tls::common_name(machine.client_certificate);
@@ -66,7 +66,7 @@ Result<void> check_client(const Bundle& bundle, const MachineFacts& machine) {
   return {};
 }
 
-void add_key_pair(std::vector<Change>& changes, const Bundle& bundle, const MachineFacts& machine,
+void add_key_pair(std::vector<Change>& changes, const Bundle& bundle, const HostFacts& machine,
                   const std::string& stem, const char* group) {
   const std::filesystem::path key = machine.directory() / (stem + ".key");
   changes.emplace_back(machine.is_live() ? WriteFile{key, bundle.own.key, kForGroup, group}
@@ -74,7 +74,7 @@ void add_key_pair(std::vector<Change>& changes, const Bundle& bundle, const Mach
   changes.emplace_back(WriteFile{machine.directory() / (stem + ".pem"), bundle.own.certificate});
 }
 
-void add_client(std::vector<Change>& changes, const Bundle& bundle, const MachineFacts& machine) {
+void add_client(std::vector<Change>& changes, const Bundle& bundle, const HostFacts& machine) {
   if (machine.is_live() && !machine.has_client_group)
     changes.emplace_back(RunProgram{{"groupadd", "--system", kClientGroup}});
   add_key_pair(changes, bundle, machine, "client", kClientGroup);
@@ -112,7 +112,7 @@ void add_client(std::vector<Change>& changes, const Bundle& bundle, const Machin
 
 // With `auto`, a fresh machine joins the others if they run, and founds the cluster only if all are
 // fresh. A machine that has been a member of a changed cluster never founds one.
-const char* cluster_state_for(const Site& site, const Member& own, const MachineFacts& machine) {
+const char* cluster_state_for(const Site& site, const Member& own, const HostFacts& machine) {
   const std::string present =
       settings_in(machine.server_settings)["CONCLAVE_INITIAL_CLUSTER_STATE"];
   if (present == "new" && !site.has_changed) return "new";  // for a founder behind NAT
@@ -121,7 +121,7 @@ const char* cluster_state_for(const Site& site, const Member& own, const Machine
 }
 
 // The CA's file and the units, which every kind of bundle needs.
-Result<std::vector<Change>> plan_shared_files(const Bundle& bundle, const MachineFacts& machine) {
+Result<std::vector<Change>> plan_shared_files(const Bundle& bundle, const HostFacts& machine) {
   const tls::Validity validity = tls::validity_of_chain(bundle.own.certificate);
   if (!validity.contains(machine.now)) {
     return refusal(
@@ -148,7 +148,7 @@ Result<std::vector<Change>> plan_shared_files(const Bundle& bundle, const Machin
 }
 
 // The settings come last, because they say that the store in the data directory is this member's.
-Result<std::vector<Change>> plan_member(const Bundle& bundle, const MachineFacts& machine,
+Result<std::vector<Change>> plan_member(const Bundle& bundle, const HostFacts& machine,
                                         bool is_forced) {
   Result<std::vector<Change>> planned = plan_member_files(bundle, machine, is_forced);
   if (!planned) return planned;
@@ -183,19 +183,19 @@ Result<std::vector<Change>> plan_member(const Bundle& bundle, const MachineFacts
 
 }  // namespace
 
-std::string MachineFacts::server_setting(const std::string& name) const {
+std::string HostFacts::server_setting(const std::string& name) const {
   Settings settings = settings_in(server_settings);
   const std::string own = settings["CONCLAVE_" + name];
   return own.empty() ? settings["ETCD_" + name] : own;
 }
 
-std::filesystem::path MachineFacts::data_directory() const {
+std::filesystem::path HostFacts::data_directory() const {
   const std::filesystem::path named = server_setting("DATA_DIR");
   if (named.empty()) return root / "var/lib/conclave/data";
   return named.has_filename() ? named : named.parent_path();
 }
 
-Settings member_settings(const Bundle& bundle, const MachineFacts& machine) {
+Settings member_settings(const Bundle& bundle, const HostFacts& machine) {
   const Site& site = bundle.site;
   const Member& own = *site.find(bundle.name);
   std::vector<std::string> peers;
@@ -231,13 +231,13 @@ Settings member_settings(const Bundle& bundle, const MachineFacts& machine) {
   return settings;
 }
 
-void add_systemctl(std::vector<Change>& changes, const MachineFacts& machine,
+void add_systemctl(std::vector<Change>& changes, const HostFacts& machine,
                    std::vector<std::string> words) {
   words.insert(words.begin(), "systemctl");
   if (machine.has_systemctl) changes.emplace_back(RunProgram{std::move(words)});
 }
 
-void add_server_start(std::vector<Change>& changes, const MachineFacts& machine, bool is_running) {
+void add_server_start(std::vector<Change>& changes, const HostFacts& machine, bool is_running) {
   if (!machine.is_server_enabled)
     add_systemctl(changes, machine, {"enable", "--quiet", "conclaved"});
   if (is_running || !machine.has_systemctl) return;
@@ -249,7 +249,7 @@ void add_server_start(std::vector<Change>& changes, const MachineFacts& machine,
   add_systemctl(changes, machine, {"start", "--no-block", "conclaved"});
 }
 
-Result<std::vector<Change>> plan_member_files(const Bundle& bundle, const MachineFacts& machine,
+Result<std::vector<Change>> plan_member_files(const Bundle& bundle, const HostFacts& machine,
                                               bool is_forced) {
   Result<std::vector<Change>> changes = plan_shared_files(bundle, machine);
   if (!changes) return changes;
@@ -274,7 +274,7 @@ Result<std::vector<Change>> plan_member_files(const Bundle& bundle, const Machin
   return changes;
 }
 
-Result<std::vector<Change>> plan_install(const Bundle& bundle, const MachineFacts& machine,
+Result<std::vector<Change>> plan_install(const Bundle& bundle, const HostFacts& machine,
                                          bool is_forced) {
   if (bundle.kind == Bundle::Kind::member) return plan_member(bundle, machine, is_forced);
   Result<std::vector<Change>> changes = plan_shared_files(bundle, machine);

@@ -17,7 +17,7 @@ inline constexpr char kClientGroup[] = "conclave-clients";
 inline constexpr char kServerUser[] = "conclave";
 
 // The state of the machine, as `setup install` found it. A missing file is an empty string here.
-struct MachineFacts {
+struct HostFacts {
   enum class Store : std::uint8_t {
     none,
     unused,   // no key was ever written, as in a server that the package has just started
@@ -64,19 +64,19 @@ struct MachineFacts {
 // Returns the changes that install `bundle`. It does no I/O. After an interruption, planning again
 // returns the remaining changes. Fails with `refused` if the bundle is for another machine or
 // cluster, or would displace existing data.
-Result<std::vector<Change>> plan_install(const Bundle& bundle, const MachineFacts& machine,
+Result<std::vector<Change>> plan_install(const Bundle& bundle, const HostFacts& machine,
                                          bool is_forced);
 
 // Plans the files and the Unix account for a member's bundle, but not the server's settings. It
 // ignores the state of the store. Refuses a bundle that is for another machine or cluster.
-Result<std::vector<Change>> plan_member_files(const Bundle& bundle, const MachineFacts& machine,
+Result<std::vector<Change>> plan_member_files(const Bundle& bundle, const HostFacts& machine,
                                               bool is_forced);
 // Returns the server settings that a member's bundle changes.
-Settings member_settings(const Bundle& bundle, const MachineFacts& machine);
+Settings member_settings(const Bundle& bundle, const HostFacts& machine);
 // Adds a call of `systemctl` with `words`, unless the machine has no systemd.
-void add_systemctl(std::vector<Change>& changes, const MachineFacts& machine,
+void add_systemctl(std::vector<Change>& changes, const HostFacts& machine,
                    std::vector<std::string> words);
 // Adds changes that enable and start the server, unless it is already enabled and running.
-void add_server_start(std::vector<Change>& changes, const MachineFacts& machine, bool is_running);
+void add_server_start(std::vector<Change>& changes, const HostFacts& machine, bool is_running);
 
 }  // namespace conclave::setup

@@ -406,10 +406,10 @@ Result<void> Issuer::share_revocations(Client& client) {
   if (!missing) return missing.error();
   if (missing->empty()) return {};
   // An entry that was made without a connection has not been checked yet.
-  const Result<std::vector<MemberAnswer>> answers = ask_members(client, site);
-  if (!answers) return answers.error();
+  const Result<std::vector<MemberResponse>> responses = ask_members(client, site);
+  if (!responses) return responses.error();
   for (const std::string& entry : *missing) {
-    std::string objection = objection_to(entry, *answers);
+    std::string objection = objection_to(entry, *responses);
     if (objection.empty()) {
       announce("add the revocation " + entry);
       if (is_dry_run) continue;

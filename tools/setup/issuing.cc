@@ -42,10 +42,10 @@ Result<void> ensure_authentication(Issuer& issuer, Client& client, const Issuing
 }
 
 // Returns all rights that the machine's role has afterwards.
-Result<std::vector<Right>> give_rights(Issuer& issuer, Client& client, const std::string& name,
-                                       const std::optional<std::vector<std::string>>& roles,
-                                       const std::vector<Right>& wanted) {
-  const std::string role = role_of_machine(name);
+Result<std::vector<Right>> give_permissions(Issuer& issuer, Client& client, const std::string& name,
+                                            const std::optional<std::vector<std::string>>& roles,
+                                            const std::vector<Right>& wanted) {
+  const std::string role = role_of_host(name);
   const bool has_role = roles && std::ranges::count(*roles, role) > 0;
   Result<std::vector<Right>> rights = has_role ? rights_of(client, role) : std::vector<Right>();
   if (!rights) return rights;
@@ -58,10 +58,10 @@ Result<std::vector<Right>> give_rights(Issuer& issuer, Client& client, const std
   }
   for (const Right& right : wanted) {
     const std::vector<Right> before = *rights;
-    add_right(*rights, right);
+    add_permission(*rights, right);
     if (*rights != before || !issuer.is_only_if_needed) issuer.announce("grant " + right.text());
   }
-  return issuer.is_dry_run ? rights : grant_rights(client, role, wanted);
+  return issuer.is_dry_run ? rights : grant_permissions(client, role, wanted);
 }
 
 // Decides who the members are, for a directory that has a cluster already.
@@ -116,7 +116,7 @@ Result<void> make_authority_file_public(Issuer& issuer) {
 }
 
 Result<void> admit_client(Issuer& issuer, Client& client, const IssuingOptions& options,
-                          const std::string& name, const WantedRights& wanted) {
+                          const std::string& name, const WantedPermissions& wanted) {
   const std::optional<Bundle> former = issuer.read_bundle(Bundle::Kind::client, name);
   const std::optional<std::string> key_namespace =
       former && !options.changes_namespace ? former->key_namespace : options.key_namespace;
@@ -145,7 +145,7 @@ Result<void> admit_client(Issuer& issuer, Client& client, const IssuingOptions& 
   if (Result<void> on = ensure_authentication(issuer, client, options); !on) return on;
 
   Result<std::vector<Right>> rights =
-      give_rights(issuer, client, name, roles, wanted ? wanted(prefix) : std::vector<Right>());
+      give_permissions(issuer, client, name, roles, wanted ? wanted(prefix) : std::vector<Right>());
   if (!rights) return rights.error();
   if (!roles && has_unrevoked_login(name, issuer.record, issuer.revocations)) {
     remark(formatted(
@@ -158,7 +158,7 @@ Result<void> admit_client(Issuer& issuer, Client& client, const IssuingOptions& 
 }
 
 // Returns the latest certificate of each member and client, and that of the administrator's bundle.
-std::map<std::pair<Bundle::Kind, std::string>, std::string> machine_certificates(
+std::map<std::pair<Bundle::Kind, std::string>, std::string> host_certificates(
     const Issuer& issuer) {
   using enum Bundle::Kind;
   std::map<std::pair<Bundle::Kind, std::string>, std::string> latest;
@@ -253,7 +253,7 @@ Result<void> set_up_certificate(const IssuingOptions& options,
 }
 
 Result<void> set_up_clients(const IssuingOptions& options, const std::vector<std::string>& names,
-                            const WantedRights& wanted) {
+                            const WantedPermissions& wanted) {
   for (const std::string& name : names) {
     if (Result<void> good = check_name(name); !good) return good;
     if (lower_cased(name) == kAdministratorName || lower_cased(name) == kMemberName)
@@ -292,7 +292,7 @@ Result<std::vector<ListedCertificate>> list_certificates(const std::filesystem::
   add("root.pem", "administrator", text_of_file(issuer->directory / "root.pem").value_or(""));
   add("member.pem", "member", text_of_file(issuer->directory / "member.pem").value_or(""));
   constexpr const char* kKinds[] = {"member", "client", "administrator"};
-  for (const auto& [owner, text] : machine_certificates(*issuer))
+  for (const auto& [owner, text] : host_certificates(*issuer))
     add(owner.second, kKinds[std::to_underlying(owner.first)], text);
   return listed;
 }
@@ -311,7 +311,7 @@ Result<void> renew_certificates(IssuingOptions options) {
   if (done && shared) done = issuer->write_key_pair("member", kMemberName, shared->hosts);
   const std::time_t ca_start =
       tls::validity_of_chain(signing_certificate(issuer->authority).value_or("")).not_before;
-  for (const auto& [owner, text] : machine_certificates(*issuer)) {
+  for (const auto& [owner, text] : host_certificates(*issuer)) {
     const auto& [kind, name] = owner;
     const Bundle former = issuer->read_bundle(kind, name).value_or(Bundle());
     // If the directory records no cluster, only the bundle knows the endpoints.

@@ -37,11 +37,11 @@ Result<void> set_up_cluster(const IssuingOptions& options, const std::vector<std
 // may begin with "*.". The directory then records no members, so later commands need --endpoints.
 Result<void> set_up_certificate(const IssuingOptions& options,
                                 const std::vector<std::string>& hosts);
-using WantedRights = std::function<std::vector<Right>(const std::string& key_namespace)>;
+using WantedPermissions = std::function<std::vector<Right>(const std::string& key_namespace)>;
 // Grants each client the rights that `wanted` returns, and writes its bundle. If `wanted` is null,
 // this only renews the certificates of existing clients.
 Result<void> set_up_clients(const IssuingOptions& options, const std::vector<std::string>& names,
-                            const WantedRights& wanted);
+                            const WantedPermissions& wanted);
 Result<void> set_up_administrator(const IssuingOptions& options);
 
 struct ListedCertificate {

@@ -8,12 +8,12 @@
 
 namespace conclave::setup {
 
-bool MemberAnswer::is_behind(const tls::RevocationList& revocations) const {
+bool MemberResponse::is_behind(const tls::RevocationList& revocations) const {
   return report && !report->is_proxy &&
          !revocations.missing_from(tls::RevocationList(report->entries)).empty();
 }
 
-std::string MemberAnswer::fault(const tls::RevocationList& revocations) const {
+std::string MemberResponse::fault(const tls::RevocationList& revocations) const {
   if (!has_answered) return member + " does not answer";
   if (!report) return member + " runs etcd, which needs a revocation list in a file";
   if (report->is_proxy)
@@ -21,7 +21,7 @@ std::string MemberAnswer::fault(const tls::RevocationList& revocations) const {
   return is_behind(revocations) ? member + " lacks a revocation" : "";
 }
 
-std::vector<tls::CertificateFacts> MemberAnswer::own_certificates() const {
+std::vector<tls::CertificateFacts> MemberResponse::own_certificates() const {
   std::vector<tls::CertificateFacts> all;
   if (!report) return all;
   for (const std::string& text : report->own_certificates) {
@@ -45,18 +45,18 @@ Result<std::vector<ListedMember>> list_members(Client& client) {
   return members;
 }
 
-Result<std::vector<MemberAnswer>> ask_members(Client& client, const Site& site,
-                                              const std::string& except) {
+Result<std::vector<MemberResponse>> ask_members(Client& client, const Site& site,
+                                                const std::string& except) {
   const Result<std::vector<ListedMember>> listed = list_members(client);
   if (!listed) return listed.error();
   std::map<std::string, std::optional<etcdserverpb::StatusResponse>> statuses;
-  std::vector<MemberAnswer> answers;
+  std::vector<MemberResponse> responses;
   // Connecting takes most of a report's time, so a longer dial timeout gives a member more time.
   const auto timeout = std::max(ClientOptions().dial_timeout, client.options().dial_timeout);
   for (const ListedMember& member : *listed) {
     if (!except.empty() && member.name == except) continue;
-    MemberAnswer& answer = answers.emplace_back(
-        MemberAnswer{printable(member.name.empty() ? joined(member.peer_urls, ",") : member.name)});
+    MemberResponse& response = responses.emplace_back(MemberResponse{
+        printable(member.name.empty() ? joined(member.peer_urls, ",") : member.name)});
     // The workstation may reach a member only through a forwarded port.
     std::vector<std::string> urls = member.client_urls;
     for (const std::string& endpoint : site.endpoints()) urls.push_back(endpoint);
@@ -68,26 +68,26 @@ Result<std::vector<MemberAnswer>> ask_members(Client& client, const Site& site,
         if (reply) status = *reply;
       }
       if (!status || status->header().member_id() != member.id) continue;
-      answer.has_answered = true;
-      answer.report = api::revocation_report_of(*status);
+      response.has_answered = true;
+      response.report = api::revocation_report_of(*status);
       break;
     }
   }
-  return answers;
+  return responses;
 }
 
-std::string objection_to(const std::string& entry, const std::vector<MemberAnswer>& answers) {
+std::string objection_to(const std::string& entry, const std::vector<MemberResponse>& responses) {
   // A member that enforces the entry already will add it to the store by itself.
-  const auto enforces = [&](const MemberAnswer& one) {
+  const auto enforces = [&](const MemberResponse& one) {
     return one.report && std::ranges::count(one.report->entries, entry) > 0;
   };
-  if (std::ranges::any_of(answers, enforces)) return "";
+  if (std::ranges::any_of(responses, enforces)) return "";
   tls::RevocationList added;
   added.add(entry);
-  for (const MemberAnswer& answer : answers) {
-    for (const tls::CertificateFacts& facts : answer.own_certificates()) {
+  for (const MemberResponse& response : responses) {
+    for (const tls::CertificateFacts& facts : response.own_certificates()) {
       if (added.covering(facts).empty()) continue;
-      return "that would revoke the certificate with which the member " + answer.member +
+      return "that would revoke the certificate with which the member " + response.member +
              " runs; stop or remove that member first";
     }
   }

@@ -10,7 +10,7 @@
 
 namespace conclave::setup {
 
-struct MemberAnswer {
+struct MemberResponse {
   std::string member{};  // the member's name, or its peer URLs if it has never started
   bool has_answered = false;
   std::optional<api::RevocationReport> report{};
@@ -26,11 +26,11 @@ struct MemberAnswer {
 // Lists the members with a linearizable read, so the list is never stale.
 Result<std::vector<ListedMember>> list_members(Client& client);
 // Asks each member, apart from the one named `except`, which revocations it enforces.
-Result<std::vector<MemberAnswer>> ask_members(Client& client, const Site& site,
-                                              const std::string& except = "");
+Result<std::vector<MemberResponse>> ask_members(Client& client, const Site& site,
+                                                const std::string& except = "");
 
 // Returns a message if the revocation `entry` covers the certificate of a member in `answers`, or
 // else "". `setup` has to check this, because each member can check only its own certificate.
-std::string objection_to(const std::string& entry, const std::vector<MemberAnswer>& answers);
+std::string objection_to(const std::string& entry, const std::vector<MemberResponse>& responses);
 
 }  // namespace conclave::setup

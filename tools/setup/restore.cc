@@ -55,7 +55,7 @@ bool is_in_use(const RestoreTarget& target) {
 
 // Settings and snapshots may be out of date, so this asks the data. The members that run are asked
 // too, because this member's store may be in use, behind, damaged or gone.
-RestoreFacts::Names former_peer_urls(const MachineFacts& former, const tls::Files& files) {
+RestoreFacts::Names former_peer_urls(const HostFacts& former, const tls::Files& files) {
   RestoreFacts::Names urls;
   const auto add = [&urls](const replica::Membership& members) {
     for (const replica::Member& one : members.all())
@@ -70,8 +70,8 @@ RestoreFacts::Names former_peer_urls(const MachineFacts& former, const tls::File
     if (members) add(*members);
   }
   const RestoreFacts::Names peers = configured_peer_urls(former);
-  const auto take = [&add](const std::string& answer) {
-    if (const auto cluster = server::decode_description(answer)) add(cluster->membership);
+  const auto take = [&add](const std::string& response) {
+    if (const auto cluster = server::decode_description(response)) add(cluster->membership);
     return false;
   };
   static_cast<void>(transport::fetch_description({peers.begin(), peers.end()}, files,
@@ -79,7 +79,7 @@ RestoreFacts::Names former_peer_urls(const MachineFacts& former, const tls::File
   return urls;
 }
 
-Result<RestoreFacts> gather_restore_facts(const RestoreOptions& options, const MachineFacts& former,
+Result<RestoreFacts> gather_restore_facts(const RestoreOptions& options, const HostFacts& former,
                                           const RestoreTarget& target) {
   Result<server::SnapshotSummary> snapshot = server::inspect_snapshot(options.snapshot_path);
   if (!snapshot) return snapshot.error();
@@ -167,7 +167,7 @@ std::optional<Url> local_url(const std::string& setting) {
 }
 
 Result<void> try_server(const RestoreTarget& target) {
-  const MachineFacts& machine = target.machine;
+  const HostFacts& machine = target.machine;
   if (!machine.has_systemctl) {
     tell(false,
          "Now start conclaved with the variables in " + machine.server_settings_path().string());
@@ -187,7 +187,7 @@ Result<void> try_server(const RestoreTarget& target) {
   return {};
 }
 
-Result<void> restore_member(const RestoreOptions& options, const MachineFacts& former,
+Result<void> restore_member(const RestoreOptions& options, const HostFacts& former,
                             const RestoreTarget& target) {
   Result<RestoreFacts> facts = gather_restore_facts(options, former, target);
   if (!facts) return with_nothing_changed(facts.error());
@@ -224,7 +224,7 @@ Result<void> restore(const RestoreOptions& options) {
     bundle = *std::move(read);
   }
   const Bundle* const given = bundle ? &*bundle : nullptr;
-  const Result<MachineFacts> former = gather_facts(given, options.root);
+  const Result<HostFacts> former = gather_facts(given, options.root);
   if (!former) return with_nothing_changed(former.error());
   const Result<RestoreTarget> target = restore_target(given, *former, options.is_forced);
   if (!target) return with_nothing_changed(target.error());

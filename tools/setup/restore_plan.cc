@@ -16,14 +16,14 @@ namespace {
 constexpr char kFormerDataPrefix[] = "before-restore-";
 constexpr char kNewIdHint[] = "run the command here without --id to get a new id for all members";
 
-std::string setting_or(const MachineFacts& machine, const std::string& name,
+std::string setting_or(const HostFacts& machine, const std::string& name,
                        const std::string& fallback) {
   const std::string value = machine.server_setting(name);
   return value.empty() ? fallback : value;
 }
 
 // The fallbacks are those of the package's standalone server.
-Result<server::NodeOptions> configured_member(const MachineFacts& machine) {
+Result<server::NodeOptions> configured_member(const HostFacts& machine) {
   const std::string file = machine.server_settings_path();
   server::NodeOptions member;
   member.name = setting_or(machine, "NAME", machine.host_name);
@@ -152,7 +152,7 @@ std::string RestoreTarget::members() const {
   return joined(all, ",");
 }
 
-Result<RestoreTarget> restore_target(const Bundle* bundle, const MachineFacts& machine,
+Result<RestoreTarget> restore_target(const Bundle* bundle, const HostFacts& machine,
                                      bool is_forced) {
   RestoreTarget target{.machine = machine, .has_bundle = bundle != nullptr};
   std::string& settings = target.machine.server_settings;
@@ -190,7 +190,7 @@ Result<RestoreTarget> restore_target(const Bundle* bundle, const MachineFacts& m
   return target;
 }
 
-std::set<std::string> configured_peer_urls(const MachineFacts& machine) {
+std::set<std::string> configured_peer_urls(const HostFacts& machine) {
   const Result<server::NodeOptions> member = configured_member(machine);
   if (!member) return {};
   std::set<std::string> urls(member->peer_urls.begin(), member->peer_urls.end());
@@ -199,7 +199,7 @@ std::set<std::string> configured_peer_urls(const MachineFacts& machine) {
   return urls;
 }
 
-std::vector<Url> left_out_members(const RestoreTarget& target, const MachineFacts& former,
+std::vector<Url> left_out_members(const RestoreTarget& target, const HostFacts& former,
                                   const RestoreFacts& facts) {
   std::set<std::string> urls = configured_peer_urls(former);
   urls.insert(facts.snapshot.peer_urls.begin(), facts.snapshot.peer_urls.end());
@@ -238,7 +238,7 @@ std::optional<std::time_t> time_of_restore(const std::string& id) {
 
 std::vector<Change> plan_exchange(const std::string& id, const RestoreTarget& target,
                                   const RestoreFacts& facts) {
-  const MachineFacts& machine = target.machine;
+  const HostFacts& machine = target.machine;
   const std::filesystem::path data = machine.data_directory();
   const std::filesystem::path former = data / folder_for_former_data(facts);
   std::vector<Change> changes;
@@ -266,7 +266,7 @@ std::vector<Change> plan_exchange(const std::string& id, const RestoreTarget& ta
 
 Result<RestorePlan> plan_restore(const std::string& id, const RestoreTarget& target,
                                  const RestoreFacts& facts, bool is_forced) {
-  const MachineFacts& machine = target.machine;
+  const HostFacts& machine = target.machine;
   const std::optional<std::time_t> time = time_of_restore(id);
   if (!time || id != restore_id(*time, facts.snapshot, target)) {
     return refusal(

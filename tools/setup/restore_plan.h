@@ -25,7 +25,7 @@ namespace conclave::setup {
 
 // The member as it will be after the restore.
 struct RestoreTarget {
-  MachineFacts machine{};       // the machine's state, with the new server settings applied
+  HostFacts machine{};          // the machine's state, with the new server settings applied
   std::vector<Change> files{};  // the changes that install the bundle's files
   server::NodeOptions member{};
   bool has_bundle = false;
@@ -40,11 +40,11 @@ struct RestoreTarget {
 
 // Describes the restored member from `bundle`, or from the machine's settings if `bundle` is null.
 // Fails with `refused` if the bundle or the settings cannot be used.
-Result<RestoreTarget> restore_target(const Bundle* bundle, const MachineFacts& machine,
+Result<RestoreTarget> restore_target(const Bundle* bundle, const HostFacts& machine,
                                      bool is_forced);
 
 // Returns the peer URLs in the machine's settings, including the machine's own.
-std::set<std::string> configured_peer_urls(const MachineFacts& machine);
+std::set<std::string> configured_peer_urls(const HostFacts& machine);
 
 // Returns a restore's id: `time`, from which the new revision numbers are derived, and a checksum
 // of the time, the snapshot and the member list. All members must agree on these three.
@@ -70,7 +70,7 @@ struct RestoreFacts {
 
 // Returns the members that the new cluster lacks, although the snapshot, the former data or the
 // former settings list them.
-std::vector<Url> left_out_members(const RestoreTarget& target, const MachineFacts& former,
+std::vector<Url> left_out_members(const RestoreTarget& target, const HostFacts& former,
                                   const RestoreFacts& facts);
 // Returns the earliest time that a new restore id may have, which is just after the last restore.
 // Returns 0 if a wrong clock dated the last restore too far ahead; the user then needs --force.

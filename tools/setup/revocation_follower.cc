@@ -42,31 +42,31 @@ std::jthread follow_revocations(Client& client, const tls::Files& files, const s
     const auto is_refusal = [](const Error& error) {
       return error.code == Errc::permission_denied || error.code == Errc::refused;
     };
-    bool has_answer = false;
+    bool has_response = false;
     bool has_report = false;
     const auto take = [&](const auto& status) {
       const auto report = status ? api::revocation_report_of(*status) : std::nullopt;
       if (report) gate.enforce(tls::RevocationList(report->entries));
-      has_answer |= status || is_refusal(status.error());
+      has_response |= status || is_refusal(status.error());
       has_report |= report && !report->is_proxy;
     };
     // A member that is cut off still answers, but may lack an entry.
     for (const std::string& endpoint : client.options().endpoints)
       take(client::call_at<api::StatusCall>(client, endpoint, {}, options));
     // Only an ordinary call checks that a learned address still belongs to this cluster.
-    if (!has_answer && client.options().auto_sync_interval.count() > 0)
+    if (!has_response && client.options().auto_sync_interval.count() > 0)
       take(client::call<api::StatusCall>(client, {}, options));
-    if (!has_answer) warn("cannot learn of revoked certificates while no member answers");
+    if (!has_response) warn("cannot learn of revoked certificates while no member answers");
     if (has_file || has_report) is_known = true;
     // etcd writes each listing into its log, so this asks seldom, and more so after a refusal.
-    if (has_answer && !has_report && --rounds_to_wait < 0) {
+    if (has_response && !has_report && --rounds_to_wait < 0) {
       const auto roles = client::call<api::RoleListCall>(client, {}, {.stop = end});
       if (roles) gate.enforce(tls::RevocationList({roles->roles().begin(), roles->roles().end()}));
-      const bool lacks_right = !roles && is_refusal(roles.error());
-      rounds_to_wait = lacks_right ? 300 : 4;
+      const bool lacks_permission = !roles && is_refusal(roles.error());
+      rounds_to_wait = lacks_permission ? 300 : 4;
       // A member of etcd answers Status without a quorum, but lists no roles then.
       if (roles || !machine::is_transient(roles.error().code)) is_known = true;
-      if (lacks_right) {
+      if (lacks_permission) {
         warn(
             "reading revocations needs a login, and on etcd or through a proxy the role root; "
             "after each conclave setup revoke, copy the CA's file revocations to " +

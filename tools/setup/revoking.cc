@@ -38,13 +38,13 @@ Result<void> write_crl(Issuer& issuer) {
 
 // For a cluster that the flags name. Under Kubernetes, the workstation reaches only one member,
 // through a forwarded port. Nothing if no member confirms, or if one that answers has a fault.
-std::optional<Error> partial_confirmation(const std::vector<MemberAnswer>& answers,
+std::optional<Error> partial_confirmation(const std::vector<MemberResponse>& responses,
                                           const tls::RevocationList& revocations) {
   std::vector<std::string> confirming;
   std::vector<std::string> silent;
-  for (const MemberAnswer& answer : answers) {
-    if (answer.has_answered && !answer.fault(revocations).empty()) return std::nullopt;
-    (answer.has_answered ? confirming : silent).push_back(answer.member);
+  for (const MemberResponse& response : responses) {
+    if (response.has_answered && !response.fault(revocations).empty()) return std::nullopt;
+    (response.has_answered ? confirming : silent).push_back(response.member);
   }
   if (confirming.empty()) return std::nullopt;
   return refusal(
@@ -61,18 +61,20 @@ Result<void> verify_members(Issuer& issuer, Client& client, const std::string& e
   if (issuer.is_dry_run || issuer.revocations.entries().empty()) return issuer.finish({}, "");
   // The list has to be there before a site goes back to a server that needs it.
   Result<void> listed = write_crl(issuer);
-  const auto is_behind = [&](const MemberAnswer& one) { return one.is_behind(issuer.revocations); };
+  const auto is_behind = [&](const MemberResponse& one) {
+    return one.is_behind(issuer.revocations);
+  };
   const auto end = std::chrono::steady_clock::now() + kSpreadingTime;
-  Result<std::vector<MemberAnswer>> answers = ask_members(client, issuer.site, except);
-  while (answers && std::ranges::any_of(*answers, is_behind) &&
+  Result<std::vector<MemberResponse>> responses = ask_members(client, issuer.site, except);
+  while (responses && std::ranges::any_of(*responses, is_behind) &&
          std::chrono::steady_clock::now() < end) {
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
-    answers = ask_members(client, issuer.site, except);
+    responses = ask_members(client, issuer.site, except);
   }
-  if (!answers) return answers.error();
+  if (!responses) return responses.error();
   std::vector<std::string> faults;
-  for (const MemberAnswer& answer : *answers) {
-    if (std::string fault = answer.fault(issuer.revocations); !fault.empty())
+  for (const MemberResponse& response : *responses) {
+    if (std::string fault = response.fault(issuer.revocations); !fault.empty())
       faults.push_back(std::move(fault));
   }
   if (faults.empty()) {
@@ -82,11 +84,11 @@ Result<void> verify_members(Issuer& issuer, Client& client, const std::string& e
     return issuer.finish({}, "");
   }
   if (issuer.is_site_from_endpoints()) {
-    if (const std::optional<Error> partial = partial_confirmation(*answers, issuer.revocations))
+    if (const std::optional<Error> partial = partial_confirmation(*responses, issuer.revocations))
       return *partial;
   }
   std::string cure = "To check again, run conclave setup revoke without a name";
-  if (std::ranges::any_of(*answers, &MemberAnswer::is_without_revocations)) {
+  if (std::ranges::any_of(*responses, &MemberResponse::is_without_revocations)) {
     if (!listed) return listed;
     cure = "Upgrade such a member, or name a copy of " + (issuer.directory / kCrlFile).string() +
            " in its --client-crl-file and --peer-crl-file and restart it. That file lacks the "
@@ -97,7 +99,7 @@ Result<void> verify_members(Issuer& issuer, Client& client, const std::string& e
       formatted("not every member confirms the revocations: {}. {}", joined(faults, "; "), cure));
 }
 
-Result<void> take_rights(Issuer& issuer, Client& client, const std::string& name) {
+Result<void> take_permissions(Issuer& issuer, Client& client, const std::string& name) {
   const auto granted = roles_of(client, name);
   if (!granted) return granted.error();
   if (*granted) {
@@ -112,7 +114,7 @@ Result<void> take_rights(Issuer& issuer, Client& client, const std::string& name
   const auto roles = client::call<api::RoleListCall>(client, {});
   if (!roles) return roles.error();
   etcdserverpb::AuthRoleDeleteRequest role;
-  role.set_role(role_of_machine(name));
+  role.set_role(role_of_host(name));
   if (std::ranges::count(roles->roles(), role.role()) == 0) return {};
   issuer.announce("delete the role " + role.role());
   if (issuer.is_dry_run) return {};
@@ -140,12 +142,12 @@ std::vector<std::string> former_hosts(const Issuer& issuer, const std::string& n
 // all those for its host are taken out, unless a former member has had that host.
 void spare_member(std::vector<IssuedCertificate>& record, const Issuer& issuer,
                   const Member& member, bool is_host_reused,
-                  const std::vector<MemberAnswer>& answers) {
+                  const std::vector<MemberResponse>& responses) {
   std::set<std::string> serials;
   bool spares_host = !is_host_reused;
-  for (const MemberAnswer& answer : answers) {
-    for (const auto& facts : answer.own_certificates()) serials.insert(facts.serial);
-    if (answer.member == member.name && answer.report) spares_host = false;
+  for (const MemberResponse& response : responses) {
+    for (const auto& facts : response.own_certificates()) serials.insert(facts.serial);
+    if (response.member == member.name && response.report) spares_host = false;
   }
   for (const Bundle& bundle : issuer.bundles) {
     const auto facts = tls::facts_in(bundle.own.certificate);
@@ -216,16 +218,16 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
     }
     if (!has_host(listed_host)) request.hosts.push_back(listed_host);
   }
-  Result<std::vector<MemberAnswer>> answers = std::vector<MemberAnswer>();
-  if (client != nullptr) answers = ask_members(*client, issuer.site);
-  if (!answers) return answers.error();
+  Result<std::vector<MemberResponse>> responses = std::vector<MemberResponse>();
+  if (client != nullptr) responses = ask_members(*client, issuer.site);
+  if (!responses) return responses.error();
   if (client != nullptr && name != kAdministratorName) {
     const auto roles = roles_of(*client, name);
     if (!roles) return roles.error();
     request.has_user = roles->has_value();
   }
   std::vector<IssuedCertificate> record = issuer.record;
-  if (spares) spare_member(record, issuer, *listed, has_host(listed_host), *answers);
+  if (spares) spare_member(record, issuer, *listed, has_host(listed_host), *responses);
   const bool is_known = request.has_user || !request.hosts.empty() || name == kAdministratorName ||
                         std::ranges::count(record, name, &IssuedCertificate::machine) > 0;
   // A restore on new machines leaves the list of members as it is, so only the certificates show
@@ -256,7 +258,7 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
   const auto plan = plan_revocation(request, issuer.site, record, issuer.revocations);
   if (!plan) return plan.error();
   for (const std::string& entry : plan->revocations.missing_from(issuer.revocations)) {
-    if (const std::string objection = objection_to(entry, *answers); !objection.empty())
+    if (const std::string objection = objection_to(entry, *responses); !objection.empty())
       return refusal(objection);
   }
   for (const std::string& line : plan->remarks) remark(line);
@@ -324,8 +326,8 @@ void remark_on_next_steps(const Issuer& issuer, const std::string& name, bool ha
 
 }  // namespace
 
-Result<void> revoke_machine(const IssuingOptions& options, const std::string& machine,
-                            bool is_forced) {
+Result<void> revoke_host(const IssuingOptions& options, const std::string& machine,
+                         bool is_forced) {
   const Result<RevocationRequest> request = request_for(machine);
   if (!request) return request.error();
   const std::string& name = request->machine;
@@ -359,10 +361,11 @@ Result<void> revoke_machine(const IssuingOptions& options, const std::string& ma
   }
   // With --if-needed, the rights may be a successor's, and then stay. Otherwise they go, even if
   // the cluster does not take the revocation.
-  const bool keeps_rights = has_unrevoked_login(name, issuer->record, issuer->revocations);
+  const bool keeps_permissions = has_unrevoked_login(name, issuer->record, issuer->revocations);
   const bool has_successor = has_unrevoked_certificate(name, issuer->record, issuer->revocations);
   Result<void> shared = issuer->share_revocations(*client);
-  if (name != kAdministratorName && !keeps_rights) done = take_rights(*issuer, *client, name);
+  if (name != kAdministratorName && !keeps_permissions)
+    done = take_permissions(*issuer, *client, name);
   if (!shared) return shared;
   if (!done) return done;
   if (!is_skipped || !has_successor) remark_on_next_steps(*issuer, name, has_successor);
@@ -380,10 +383,10 @@ Result<void> confirm_revocations(const IssuingOptions& options) {
 Result<void> check_revocation_holds(Issuer& issuer, Client& client, const std::string& name,
                                     bool must_hold) {
   if (!revokes_name(issuer.revocations, name)) return {};
-  const Result<std::vector<MemberAnswer>> answers = ask_members(client, issuer.site);
-  if (!answers) return answers.error();
-  const auto unaware = std::ranges::find_if(*answers, &MemberAnswer::is_without_revocations);
-  if (must_hold && unaware != answers->end()) {
+  const Result<std::vector<MemberResponse>> responses = ask_members(client, issuer.site);
+  if (!responses) return responses.error();
+  const auto unaware = std::ranges::find_if(*responses, &MemberResponse::is_without_revocations);
+  if (must_hold && unaware != responses->end()) {
     if (Result<void> written = write_crl(issuer); !written) return written;
     return refusal(formatted(
         "the revoked keys of {} would get these rights too, because {}. Choose another name, or "
@@ -391,8 +394,8 @@ Result<void> check_revocation_holds(Issuer& issuer, Client& client, const std::s
         "add --crl-installed",
         name, unaware->fault(issuer.revocations), (issuer.directory / kCrlFile).string(), name));
   }
-  for (const MemberAnswer& answer : *answers) {
-    if (const std::string fault = answer.fault(issuer.revocations); !fault.empty())
+  for (const MemberResponse& response : *responses) {
+    if (const std::string fault = response.fault(issuer.revocations); !fault.empty())
       remark(std::string("warning: a revoked key of ")
                  .append(name)
                  .append(" may work again, because ")

@@ -12,8 +12,7 @@ class Issuer;
 // Revokes the certificates of `machine`, which is NAME, or NAME=ADDRESS for a former member. If a
 // current member is called NAME, it keeps its certificate if it is running, or if ADDRESS is that
 // of an earlier member called NAME. An unknown or ambiguous name or address needs `is_forced`.
-Result<void> revoke_machine(const IssuingOptions& options, const std::string& machine,
-                            bool is_forced);
+Result<void> revoke_host(const IssuingOptions& options, const std::string& machine, bool is_forced);
 // Sends the directory's revocations to the cluster, and checks that each member enforces them.
 Result<void> confirm_revocations(const IssuingOptions& options);
 

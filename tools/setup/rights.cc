@@ -34,14 +34,14 @@ Right Right::within(const std::string& key_namespace) const {
           range_end == open_end ? prefix_end(key_namespace) : key_namespace + range_end};
 }
 
-Right add_right(std::vector<Right>& rights, const Right& more) {
-  for (Right& right : rights) {
+Right add_permission(std::vector<Right>& permissions, const Right& more) {
+  for (Right& right : permissions) {
     if (right.key != more.key || right.range_end != more.range_end) continue;
     right.reads |= more.reads;
     right.writes |= more.writes;
     return right;
   }
-  return rights.emplace_back(more);
+  return permissions.emplace_back(more);
 }
 
 Result<std::vector<Right>> rights_of(Client& client, const std::string& role) {
@@ -52,21 +52,21 @@ Result<std::vector<Right>> rights_of(Client& client, const std::string& role) {
   if (!stored) return stored.error();
   std::vector<Right> all;
   for (const Permission& one : stored->perm()) {
-    add_right(all, {one.permtype() != Permission::WRITE, one.permtype() != Permission::READ,
-                    one.key(), one.range_end()});
+    add_permission(all, {one.permtype() != Permission::WRITE, one.permtype() != Permission::READ,
+                         one.key(), one.range_end()});
   }
   return all;
 }
 
-Result<std::vector<Right>> grant_rights(Client& client, const std::string& role,
-                                        const std::vector<Right>& rights) {
+Result<std::vector<Right>> grant_permissions(Client& client, const std::string& role,
+                                             const std::vector<Right>& permissions) {
   using authpb::Permission;
   const Result<std::vector<Right>> stored = rights_of(client, role);
   if (!stored) return stored.error();
   const std::vector<Right>& before = *stored;
   std::vector<Right> all = before;
-  for (const Right& wanted : rights) {
-    const Right right = add_right(all, wanted);
+  for (const Right& wanted : permissions) {
+    const Right right = add_permission(all, wanted);
     if (std::ranges::count(before, right) > 0) continue;
     etcdserverpb::AuthRoleGrantPermissionRequest grant;
     grant.set_name(role);

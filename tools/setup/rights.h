@@ -8,7 +8,7 @@
 
 namespace conclave::setup {
 
-inline std::string role_of_machine(const std::string& name) {
+inline std::string role_of_host(const std::string& name) {
   return "machine-" + name;
 }
 
@@ -27,14 +27,14 @@ struct Right {
 
 // Merges `more` into `rights`, and returns the combined right for its key range. A role has only
 // one permission per range, so a new grant must include the earlier grant.
-Right add_right(std::vector<Right>& rights, const Right& more);
+Right add_permission(std::vector<Right>& permissions, const Right& more);
 
 // The following functions block, are idempotent, and return any error from the store.
 
 Result<std::vector<Right>> rights_of(Client& client, const std::string& role);
 // Adds `rights` to the role without removing any. Returns all rights that the role then has.
-Result<std::vector<Right>> grant_rights(Client& client, const std::string& role,
-                                        const std::vector<Right>& rights);
+Result<std::vector<Right>> grant_permissions(Client& client, const std::string& role,
+                                             const std::vector<Right>& permissions);
 // Creates the user and the role if they are missing, and grants the role. No password is set.
 Result<void> ensure_user_with_role(Client& client, const std::string& user,
                                    const std::string& role);

@@ -13,7 +13,7 @@ namespace conclave {
 namespace {
 
 // A lookup of a name that was briefly absent may hang outside, while a new one would succeed.
-constexpr Duration kLookupPatience = std::chrono::seconds(2);
+constexpr Duration kLookupTimeout = std::chrono::seconds(2);
 
 bool has_chosen_resolver() {
   // The library never changes the environment. NOLINTNEXTLINE(concurrency-mt-unsafe)
@@ -57,18 +57,18 @@ std::string DialTarget::by_name(const std::string& host, std::uint16_t port) {
 void DialTarget::refresh(Duration pause) {
   (void)get();
   const Instant now = BootClock::now();
-  if (is_left_to_grpc_ || now < asked_at_ + (is_looking_up() ? kLookupPatience : pause)) return;
+  if (is_left_to_grpc_ || now < asked_at_ + (is_looking_up() ? kLookupTimeout : pause)) return;
   asked_at_ = now;
   const ScopedSignalMask blocked;  // the lookup's thread inherits the mask
   lookups_.ask(host_);
 }
 
 const Result<std::string>& DialTarget::get() {
-  for (const HostLookups::Answer& answer : lookups_.take_answers()) {
-    if (answer.addresses) {
-      target_ = target_of_addresses(*answer.addresses);
+  for (const HostLookups::Answer& response : lookups_.take_responses()) {
+    if (response.addresses) {
+      target_ = target_of_addresses(*response.addresses);
     } else if (!target_) {
-      target_ = lookup_failure(host_, answer.addresses.error().message);
+      target_ = lookup_failure(host_, response.addresses.error().message);
     }
   }
   return target_;

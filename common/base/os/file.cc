@@ -177,9 +177,9 @@ std::string read_failure_text(const fs::path& path, int error_number) {
     obstacle = failure ? obstacle.parent_path() : obstacle.parent_path() / target;
   }
   const bool is_folder = S_ISDIR(status.st_mode);
-  const mode_t rights = status.st_mode & (is_folder ? S_IXGRP | S_IXOTH : S_IRGRP | S_IROTH);
+  const mode_t permissions = status.st_mode & (is_folder ? S_IXGRP | S_IXOTH : S_IRGRP | S_IROTH);
   // With an access list, the group's bits of the mode are only an upper limit.
-  if ((rights != S_IXGRP && rights != S_IRGRP) || status.st_uid == ::geteuid() ||
+  if ((permissions != S_IXGRP && permissions != S_IRGRP) || status.st_uid == ::geteuid() ||
       status.st_gid == ::getegid() || ::group_member(status.st_gid) != 0 ||
       ::getxattr(obstacle.c_str(), kPosixList, nullptr, 0) > 0) {
     return text;

@@ -138,7 +138,7 @@ std::string_view host_of_installation(std::string_view installation) {
   return suffix.empty() ? "" : installation.substr(0, installation.size() - suffix.size());
 }
 
-bool is_same_machine(std::string_view one, std::string_view other) {
+bool is_same_host(std::string_view one, std::string_view other) {
   return lasting_part(one) == lasting_part(other);
 }
 

@@ -32,7 +32,7 @@ std::string own_installation(std::string_view number);
 // Returns the HOST of such a text, or "" if the text has another form.
 std::string_view host_of_installation(std::string_view installation);
 // Whether two such texts name the same installation. Texts of another form must be equal.
-bool is_same_machine(std::string_view one, std::string_view other);
+bool is_same_host(std::string_view one, std::string_view other);
 
 struct NetworkLink {
   std::string address{};  // six bytes

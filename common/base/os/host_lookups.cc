@@ -16,7 +16,7 @@ namespace conclave {
 
 struct HostLookups::Shared {
   static constexpr std::size_t kThreadsMax = 16;
-  static constexpr std::chrono::milliseconds kIpv6Patience{500};
+  static constexpr std::chrono::milliseconds kIpv6Timeout{500};
 
   std::uint16_t port = 0;
   int flags = 0;
@@ -46,7 +46,7 @@ struct HostLookups::Shared {
     static_cast<void>(try_to_start([&] {
       rival = std::jthread([&] {
         std::unique_lock lock(mutex);
-        if (answered.wait_for(lock, {}, kIpv6Patience, [&] { return is_answered; })) return;
+        if (answered.wait_for(lock, {}, kIpv6Timeout, [&] { return is_answered; })) return;
         lock.unlock();
         if (auto addresses = resolve_ipv4_host(host, port, flags)) answer(std::move(addresses));
       });
@@ -94,8 +94,8 @@ void HostLookups::ask(std::string host, bool is_urgent) {
   waiting.insert(is_urgent ? waiting.begin() : waiting.end(), std::move(host));
 }
 
-std::vector<HostLookups::Answer> HostLookups::await_answers(Instant deadline,
-                                                            const std::stop_token& stop) {
+std::vector<HostLookups::Answer> HostLookups::await_responses(Instant deadline,
+                                                              const std::stop_token& stop) {
   std::unique_lock lock(shared_->mutex);
   if (const Duration left = deadline - BootClock::now(); left.count() > 0) {
     shared_->answered.wait_for(lock, stop, left, [this] { return !shared_->answers.empty(); });

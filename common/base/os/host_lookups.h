@@ -14,7 +14,7 @@ namespace conclave {
 
 // Calls resolve_host() on a few threads, so that a name server that hangs holds up nothing else.
 // The C library cannot end a lookup early, so the destructor leaves running ones behind. There is
-// no thread while no lookup runs. Thread-safe; only await_answers() blocks.
+// no thread while no lookup runs. Thread-safe; only await_responses() blocks.
 class HostLookups {
  public:
   struct Answer {
@@ -31,9 +31,9 @@ class HostLookups {
 
   // An urgent lookup goes before all that wait for a thread.
   void ask(std::string host, bool is_urgent = false);
-  std::vector<Answer> take_answers() { return await_answers(BootClock::now(), {}); }
+  std::vector<Answer> take_responses() { return await_responses(BootClock::now(), {}); }
   // Takes the answers as soon as there is one. Returns none at the deadline or at a stop request.
-  std::vector<Answer> await_answers(Instant deadline, const std::stop_token& stop);
+  std::vector<Answer> await_responses(Instant deadline, const std::stop_token& stop);
   // Whether a lookup waits or runs, or an answer has not been taken.
   bool is_busy() const;
 

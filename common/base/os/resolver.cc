@@ -47,8 +47,8 @@ Result<std::vector<SocketAddress>> ask_system(int family, const std::string& hos
   const int error = ::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found);
   if (error != 0) {
     // A name that exists without an address is an answer, too.
-    const bool is_answer = error == EAI_NONAME || error == EAI_NODATA;
-    return Error{is_answer ? Errc::not_found : Errc::io, ::gai_strerror(error)};
+    const bool is_response = error == EAI_NONAME || error == EAI_NODATA;
+    return Error{is_response ? Errc::not_found : Errc::io, ::gai_strerror(error)};
   }
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> all(found, ::freeaddrinfo);
   std::vector<SocketAddress> addresses;
@@ -98,8 +98,8 @@ bool name_servers_deny(int family, const std::string& host, int flags) {
   for (const auto& [type, example] : {std::pair(ns_t_a, "0.0.0.0"), std::pair(ns_t_aaaa, "::")}) {
     // The family or AI_ADDRCONFIG may rule out this type of address.
     if (!ask_system(family, example, 0, flags | AI_NUMERICHOST)) continue;
-    unsigned char answer[NS_PACKETSZ];
-    const int size = ::res_nsearch(&state, host.c_str(), ns_c_in, type, answer, sizeof(answer));
+    unsigned char response[NS_PACKETSZ];
+    const int size = ::res_nsearch(&state, host.c_str(), ns_c_in, type, response, sizeof(response));
     if (size >= 0 || state.res_h_errno == TRY_AGAIN) return false;
     if (state.res_h_errno != NO_DATA) break;
   }

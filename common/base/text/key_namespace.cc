@@ -63,7 +63,7 @@ std::string advised_command(std::string_view verb, const std::vector<std::string
   return command + (has_dash ? flag_words + " --" + operand_words : operand_words + flag_words);
 }
 
-std::string needed_right(const char* right, std::string_view prefix) {
+std::string needed_permission(const char* right, std::string_view prefix) {
   return "the user needs: " + advised_command("role grant-permission",
                                               {"ROLE", right, full_key(prefix)}, {{"--prefix"}});
 }

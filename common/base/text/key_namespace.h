@@ -30,7 +30,7 @@ std::string advised_command(std::string_view verb, const std::vector<std::string
                             std::string_view key_namespace = {});
 
 // "the user needs: …", with the command that grants `right` for the keys below `prefix`.
-std::string needed_right(const char* right, std::string_view prefix);
+std::string needed_permission(const char* right, std::string_view prefix);
 // The key as a right names it: with the program's namespace before it.
 std::string full_key(std::string_view key);
 

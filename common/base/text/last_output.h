@@ -10,15 +10,15 @@
 namespace conclave {
 
 // How many bytes the cluster stores of what a failed task or upgrade has written.
-inline constexpr std::size_t kLargestOutput = 2048;
+inline constexpr std::size_t kOutputMax = 2048;
 
-// Returns the end of `bytes` as UTF-8, in whole characters and at most kLargestOutput bytes.
+// Returns the end of `bytes` as UTF-8, in whole characters and at most kOutputMax bytes.
 inline std::string last_of_output(std::string_view bytes) {
   // This cut may split a character, but the second cut below removes the fragment.
-  bytes.remove_prefix(bytes.size() - std::min(bytes.size(), 2 * kLargestOutput));
+  bytes.remove_prefix(bytes.size() - std::min(bytes.size(), 2 * kOutputMax));
   const std::string text = as_utf8(bytes);
   std::string_view end = text;
-  while (end.size() > kLargestOutput) end.remove_prefix(utf8_character_bytes(end));
+  while (end.size() > kOutputMax) end.remove_prefix(utf8_character_bytes(end));
   return std::string(end);
 }
 

@@ -82,11 +82,12 @@ class KeepAliveCall final : public GrpcCall {
     calls().handler.submit(
         api::LeaseKeepAliveCall{{&renewal.request, &renewal.response, credentials_.get()}},
         [this, self = shared_from_this(), &renewal](const api::Outcome& outcome) {
-          calls().mailbox->run([this, self, &renewal, outcome] { take_answer(renewal, outcome); });
+          calls().mailbox->run(
+              [this, self, &renewal, outcome] { take_response(renewal, outcome); });
         });
   }
 
-  void take_answer(Renewal& renewal, const api::Outcome& outcome) {
+  void take_response(Renewal& renewal, const api::Outcome& outcome) {
     renewal.is_answered = true;
     renewal.outcome = outcome;
     while (!is_ended() && !in_flight_.empty() && in_flight_.front().is_answered) {

@@ -55,36 +55,36 @@ class SnapshotCall final : public GrpcCall {
 
   void open() {
     calls().handler.snapshot(credentials_.get(), [this, self = shared_from_this()](
-                                                     std::shared_ptr<SnapshotPieces> pieces) {
-      calls().mailbox->run([this, self, pieces = std::move(pieces)] { begin(pieces); });
+                                                     std::shared_ptr<SnapshotPieces> chunks) {
+      calls().mailbox->run([this, self, chunks = std::move(chunks)] { begin(chunks); });
     });
   }
 
-  void begin(std::shared_ptr<SnapshotPieces> pieces) {
-    if (pieces == nullptr) return end(status_of(api::Refusal::stopped));
+  void begin(std::shared_ptr<SnapshotPieces> chunks) {
+    if (chunks == nullptr) return end(status_of(api::Refusal::stopped));
     if (is_ended()) return;
-    pieces_ = std::move(pieces);
+    pieces_ = std::move(chunks);
     read_next();
   }
 
   void read_next() {
     if (pieces_ == nullptr) return;
     // The callback keeps the pieces alive while another thread reads them.
-    pieces_->next([this, self = shared_from_this(), pieces = pieces_](SnapshotPieces::Piece piece) {
-      calls().mailbox->run([this, self, piece = std::move(piece)] { take(piece); });
+    pieces_->next([this, self = shared_from_this(), chunks = pieces_](SnapshotPieces::Piece chunk) {
+      calls().mailbox->run([this, self, chunk = std::move(chunk)] { take(chunk); });
     });
   }
 
-  void take(SnapshotPieces::Piece piece) {
+  void take(SnapshotPieces::Piece chunk) {
     if (pieces_ == nullptr) return;
-    if (!piece || !*piece) {
+    if (!chunk || !*chunk) {
       pieces_.reset();
-      return end(piece ? GrpcStatus()
-                       : GrpcStatus{api::StatusCode::internal, piece.error().message});
+      return end(chunk ? GrpcStatus()
+                       : GrpcStatus{api::StatusCode::internal, chunk.error().message});
     }
     etcdserverpb::SnapshotResponse response;
     response.set_version(std::string(api::kStorageVersion));
-    response.set_blob(**std::move(piece));
+    response.set_blob(**std::move(chunk));
     reply(framed(response));
   }
 

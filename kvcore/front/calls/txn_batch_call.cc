@@ -31,7 +31,7 @@ class TxnBatchCall final : public TxnCarrier {
   }
 
  private:
-  static constexpr std::size_t kShortAnswerBytes = 1 << 10;
+  static constexpr std::size_t kShortResponseBytes = 1 << 10;
 
   void on_message(std::string_view message) override {
     if (message.size() > api::kTxnBatchBytesMax || !request_.empty()) return refuse();
@@ -69,40 +69,40 @@ class TxnBatchCall final : public TxnCarrier {
 
   // Called by the transactions' calls.
   void on_answer(Exchange& txn, std::span<const HeaderField> fields, bool has_body) override {
-    if (!has_body) add_answer(txn, status_in(fields));
+    if (!has_body) add_response(txn, status_in(fields));
   }
 
   void on_more(Exchange& txn, std::size_t) override {
     if (txn.is_finished_)
-      add_answer(txn, status_in(txn.trailers_[0].value, txn.trailers_[1].value));
+      add_response(txn, status_in(txn.trailers_[0].value, txn.trailers_[1].value));
   }
 
   // Short answers wait for the others. A long one leaves at once, since others may wait for its
   // memory.
-  void add_answer(Exchange& txn, const GrpcStatus& status) {
+  void add_response(Exchange& txn, const GrpcStatus& status) {
     const auto own =
         std::ranges::find_if(txns_, [&](const auto& one) { return one.get() == &txn; });
     const bool is_ok = status.code == api::StatusCode::ok;
     if (!is_ok) txn.body_ = {};
     const std::string first =
-        is_ok ? txn.body_.take_piece().substr(kFrameHeadBytes) : status.message;
+        is_ok ? txn.body_.take_chunk().substr(kFrameHeadBytes) : status.message;
     const std::size_t rest_bytes = txn.body_.size();
-    append_le(answers_, static_cast<std::uint8_t>(own - txns_.begin()));
-    append_le(answers_, static_cast<std::uint8_t>(status.code));
-    append_le(answers_, static_cast<std::uint32_t>(first.size() + rest_bytes));
-    answers_ += first;
-    const bool is_short = rest_bytes == 0 && first.size() < kShortAnswerBytes;
-    if (--unanswered_ > 0 && is_short && answers_.size() < api::kTxnBatchBytesMax) return;
-    reply(frame_head(answers_.size() + rest_bytes).append(answers_));
-    answers_ = std::string();
-    while (txn.body_.size() > 0) send(txn.body_.take_piece());
+    append_le(responses_, static_cast<std::uint8_t>(own - txns_.begin()));
+    append_le(responses_, static_cast<std::uint8_t>(status.code));
+    append_le(responses_, static_cast<std::uint32_t>(first.size() + rest_bytes));
+    responses_ += first;
+    const bool is_short = rest_bytes == 0 && first.size() < kShortResponseBytes;
+    if (--unanswered_ > 0 && is_short && responses_.size() < api::kTxnBatchBytesMax) return;
+    reply(frame_head(responses_.size() + rest_bytes).append(responses_));
+    responses_ = std::string();
+    while (txn.body_.size() > 0) send(txn.body_.take_chunk());
     if (unanswered_ == 0) end({});
   }
 
   std::string request_;
   std::vector<std::shared_ptr<GrpcCall>> txns_;
   std::size_t unanswered_ = 0;
-  std::string answers_;  // that have not been sent yet
+  std::string responses_;  // that have not been sent yet
 };
 
 std::shared_ptr<GrpcCall> make_txn_batch_call(const std::shared_ptr<Calls>& calls,

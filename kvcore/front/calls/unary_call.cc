@@ -94,7 +94,7 @@ UnaryCall::Encoded UnaryCall::encode() {
   if (size < kPackedBytesMin && !room_.is_packed()) {
     return {.whole = framed(*response_, size), .size = size};
   }
-  return {.pieces = framed_pieces(*response_), .size = size};
+  return {.pieces = framed_chunks(*response_), .size = size};
 }
 
 // Called on any thread, which encodes and frees the response, so that a long one does not delay
@@ -103,14 +103,14 @@ void UnaryCall::answer(const api::Outcome& outcome) {
   Encoded encoded = outcome.is_refused() ? Encoded() : encode();
   if (outcome.is_refused() || encoded.size + request_bytes_ / 4 > kFreedEarlyBytes) arena_.Reset();
   const std::shared_ptr<Mailbox>& mailbox = calls().mailbox;
-  if (mailbox->is_here()) return send_answer(std::move(encoded), outcome);
+  if (mailbox->is_here()) return send_response(std::move(encoded), outcome);
   const bool posted = mailbox->post([this, encoded = std::move(encoded), outcome]() mutable {
-    send_answer(std::move(encoded), outcome);
+    send_response(std::move(encoded), outcome);
   });
   if (!posted) std::shared_ptr<GrpcCall>().swap(self_);
 }
 
-void UnaryCall::send_answer(Encoded encoded, const api::Outcome& outcome) {
+void UnaryCall::send_response(Encoded encoded, const api::Outcome& outcome) {
   const std::shared_ptr<GrpcCall> self = std::move(self_);
   const bool is_too_large =
       room_.is_too_large() && outcome.is_refused() &&

@@ -79,7 +79,7 @@ class UnaryCall final : public GrpcCall {
   void submit();
   void answer(const api::Outcome& outcome);
   Encoded encode();
-  void send_answer(Encoded encoded, const api::Outcome& outcome);
+  void send_response(Encoded encoded, const api::Outcome& outcome);
   void abandon();
 
   const AsCall as_call_;

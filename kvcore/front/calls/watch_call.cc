@@ -111,7 +111,7 @@ class WatchCall final : public GrpcCall {
     if (stream_ == nullptr || request.request_union_case() == request.REQUEST_UNION_NOT_SET) return;
     requests_bytes_ += decoded_bytes();
     hold(requests_bytes_ + watchers_bytes_, MemoryKind::retained);
-    if (++requests_under_way_ >= kRequestsMax) hold_back();
+    if (++requests_in_flight_ >= kRequestsMax) hold_back();
     if (request.has_create_request()) {
       stream_->create(std::move(*request.mutable_create_request()));
     } else if (request.has_cancel_request()) {
@@ -154,21 +154,21 @@ class WatchCall final : public GrpcCall {
     }
     if (batch.requests_taken > 0) {
       // The oldest requests are taken first; their sizes are not known any more.
-      const int left = std::max(requests_under_way_ - batch.requests_taken, 0);
+      const int left = std::max(requests_in_flight_ - batch.requests_taken, 0);
       requests_bytes_ = requests_bytes_ * static_cast<std::uint64_t>(left) /
                         static_cast<std::uint64_t>(left + batch.requests_taken);
     }
-    requests_under_way_ -= batch.requests_taken;
+    requests_in_flight_ -= batch.requests_taken;
     watchers_bytes_ = batch.held_bytes;
     hold(requests_bytes_ + watchers_bytes_, MemoryKind::retained);
-    if (requests_under_way_ <= kRequestsMax / 2) read_on();
+    if (requests_in_flight_ <= kRequestsMax / 2) read_on();
   }
 
   std::unique_ptr<const api::Credentials> credentials_;  // until sink_ takes them
   std::shared_ptr<CallSink<WatchCall>> sink_;
   const std::shared_ptr<WatchRoom> room_ = std::make_shared<WatchRoom>(lasting_share());
   std::unique_ptr<WatchStream> stream_;
-  int requests_under_way_ = 0;        // that the core has not taken yet
+  int requests_in_flight_ = 0;        // that the core has not taken yet
   int unacknowledged_ = 0;            // responses delivered since the last acknowledge()
   std::uint64_t requests_bytes_ = 0;  // of those under way
   std::uint64_t watchers_bytes_ = 0;  // that the core holds for this stream

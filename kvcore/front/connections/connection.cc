@@ -16,9 +16,9 @@ constexpr std::size_t kLateReadBytes = 2 << 10;  // see Loop::is_late()
 constexpr std::size_t kWriteBytes = 64 << 10;
 // Otherwise a client that reads quickly would keep the loop until its long response is sent.
 constexpr int kWritesPerTurn = 32;
-constexpr std::chrono::seconds kClosePatience{1};
+constexpr std::chrono::seconds kCloseTimeout{1};
 // How long a half-closed connection waits for its response. Most such clients are already gone.
-constexpr std::chrono::seconds kAnswerPatience{5};
+constexpr std::chrono::seconds kResponseTimeout{5};
 constexpr double kResetBurst_s = 10;
 // A session frees its buffers after 20 idle checks (ten seconds). Clients that renew leases usually
 // send more often, so their sessions keep the buffers.
@@ -121,9 +121,9 @@ bool Connection::is_head_overdue() {
 
 void Connection::look_after() {
   const Time now = loop_.timers().now();
-  if (finished_at_ < now - kClosePatience) return end();
+  if (finished_at_ < now - kCloseTimeout) return end();
   if (is_over_ || finished_at_ != Time::max()) return;
-  if (input_ended_at_ < now - kAnswerPatience) return end();
+  if (input_ended_at_ < now - kResponseTimeout) return end();
   if (is_head_overdue())
     return cut(Cut::slow_head, "it has not sent a request's head within --header-timeout");
   rest_if_idle();

@@ -11,11 +11,11 @@ constexpr std::chrono::milliseconds kClosePause{5};
 // Memory that another thread frees does not wake the loop, so waiting calls look for it this often.
 constexpr std::chrono::milliseconds kAdmissionPause{5};
 // Clients need a moment to move to another member. So they are served until no call has come for
-// kQuiet, or at the latest until after kQuietPatience.
+// kQuiet, or at the latest until after kQuietTimeout.
 constexpr std::chrono::milliseconds kQuiet{30};
-constexpr std::chrono::milliseconds kQuietPatience{500};
+constexpr std::chrono::milliseconds kQuietTimeout{500};
 // How long clients may take to read their last answers.
-constexpr std::chrono::milliseconds kReadPatience{500};
+constexpr std::chrono::milliseconds kReadTimeout{500};
 
 }  // namespace
 
@@ -90,12 +90,12 @@ void Connections::turn_away() {
       " is reached; look for a client that leaks connections");
 }
 
-void Connections::close(std::chrono::milliseconds patience, Closed closed) {
+void Connections::close(std::chrono::milliseconds timeout, Closed closed) {
   closed_ = std::move(closed);
-  patience_ = patience;
+  timeout_ = timeout;
   closing_ = Closing::sending_away;
   last_call_at_ = loop_.timers().now();
-  step_ends_ = last_call_at_ + kQuietPatience;
+  step_ends_ = last_call_at_ + kQuietTimeout;
   for (auto next = open_.begin(); next != open_.end();) (next++)->send_away();
   close_on();
 }
@@ -128,12 +128,12 @@ void Connections::begin_next_step() {
     closing_ = Closing::answering_calls;
     if (closed_.to_clients) closed_.to_clients();
     calls_->end_all();
-    step_ends_ = now + patience_;
+    step_ends_ = now + timeout_;
   } else {
     closing_ = Closing::closing_connections;
     calls_->give_up_all();
     for (auto next = open_.begin(); next != open_.end();) (next++)->go_away();
-    step_ends_ = now + kReadPatience;
+    step_ends_ = now + kReadTimeout;
   }
 }
 

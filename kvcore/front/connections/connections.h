@@ -33,7 +33,7 @@ class Connections {
     std::function<void()> entirely;
   };
   // Ends all calls and connections as Front::shutdown() describes. No more may be added.
-  void close(std::chrono::milliseconds patience, Closed closed);
+  void close(std::chrono::milliseconds timeout, Closed closed);
 
  private:
   // The steps of close(), in order.
@@ -60,7 +60,7 @@ class Connections {
 
   Closing closing_ = Closing::no;
   Closed closed_;
-  std::chrono::milliseconds patience_{};
+  std::chrono::milliseconds timeout_{};
   Time step_ends_{};
   std::uint64_t calls_received_ = 0;
   Time last_call_at_{};  // approximate arrival time of the last call

@@ -79,7 +79,7 @@ class Handshakes {
   const Outcomes outcomes_;
   CutLog cut_log_{outcomes_.on_too_slow};
   Time refused_at_{};  // when on_refused was last called
-  boost::intrusive::list<Handshake, boost::intrusive::constant_time_size<false>> under_way_;
+  boost::intrusive::list<Handshake, boost::intrusive::constant_time_size<false>> in_flight_;
   Loop loop_;
 };
 

@@ -23,7 +23,7 @@ class Liveness {
   // Call it for each ping of the client; `answers` counts the parts of answers sent so far. Returns
   // false if the client pings too often. As in gRPC, two pings may come early, and the first ping
   // after a part of an answer is always allowed.
-  bool allows_ping(Time now, std::uint64_t answers);
+  bool allows_ping(Time now, std::uint64_t responses);
 
   // Says whether to ping the client now, or to cut the connection. Call it regularly.
   Verdict judge(Time now);
@@ -35,7 +35,7 @@ class Liveness {
   Time heard_at_;
   Time pinged_at_{};         // the server's last ping; zero: none yet
   Time client_pinged_at_{};  // the client's last ping; zero: none yet
-  std::uint64_t answers_ = 0;
+  std::uint64_t responses_ = 0;
   int early_pings_ = 0;
 };
 

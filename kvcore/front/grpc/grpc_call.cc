@@ -23,7 +23,7 @@ constexpr HeaderField kContentType{"content-type", "application/grpc"};
 constexpr std::size_t kShortMessageBytes = 1024;
 
 // Clients go by the last words, which are etcd's: they show this text, and ask for no password.
-constexpr const char* kOnlyThisMachine =
+constexpr const char* kOnlyThisHost =
     "this server serves only its own machine. To let others in, add the user root and run "
     "`conclave auth enable` there, "
     "demand certificates with --trusted-ca-file, or start conclaved with --trust-network. At "
@@ -143,7 +143,7 @@ bool GrpcCall::turns_away() {
   if (!client_->needs_login || is_public()) return false;
   const Login login = calls_->handler.login();
   if (login == Login::on) return false;
-  end(login == Login::off ? GrpcStatus{api::StatusCode::permission_denied, kOnlyThisMachine}
+  end(login == Login::off ? GrpcStatus{api::StatusCode::permission_denied, kOnlyThisHost}
                           : status_of(api::Refusal::no_leader));
   return true;
 }
@@ -309,12 +309,12 @@ void GrpcCall::reply(std::string frame_and_part, std::shared_ptr<const std::stri
   send(std::move(frame_and_part), std::move(rest));
 }
 
-void GrpcCall::reply(std::vector<std::string> pieces) {
-  reply(std::move(pieces.front()));
+void GrpcCall::reply(std::vector<std::string> chunks) {
+  reply(std::move(chunks.front()));
   if (is_ended_) return;
-  for (std::size_t i = 1; i < pieces.size(); ++i) {
-    counts_->sent_bytes += pieces[i].size();
-    send(std::move(pieces[i]));
+  for (std::size_t i = 1; i < chunks.size(); ++i) {
+    counts_->sent_bytes += chunks[i].size();
+    send(std::move(chunks[i]));
   }
 }
 

@@ -111,7 +111,7 @@ class GrpcCall : public Exchange,
   void reply(std::string frame);
   void reply(std::string frame_and_part, std::shared_ptr<const std::string> rest);
   // The same for a frame in pieces.
-  void reply(std::vector<std::string> pieces);
+  void reply(std::vector<std::string> chunks);
   // Ends the call after its replies. If called again, it does nothing: the first status counts.
   void end(const GrpcStatus& status);
   bool is_ended() const { return is_ended_; }

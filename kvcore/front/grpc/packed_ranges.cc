@@ -97,21 +97,21 @@ void pack_records(Message& range, const Records& records) {
     const std::size_t bytes = record.ByteSizeLong();
     size += 1 + google::protobuf::io::CodedOutputStream::VarintSize64(bytes) + bytes;
   }
-  std::string piece;
-  piece.reserve(size);
+  std::string chunk;
+  chunk.reserve(size);
   for (const mvccpb::KeyValue& record : *records.list) {
     const auto bytes = static_cast<std::size_t>(record.GetCachedSize());
-    append_field_head(records.number, bytes, piece);
-    piece.resize(piece.size() + bytes);
+    append_field_head(records.number, bytes, chunk);
+    chunk.resize(chunk.size() + bytes);
     std::ignore = record.SerializeWithCachedSizesToArray(
-        reinterpret_cast<std::uint8_t*>(piece.data()) + (piece.size() - bytes));
+        reinterpret_cast<std::uint8_t*>(chunk.data()) + (chunk.size() - bytes));
   }
-  add_packed_records(range, std::move(piece));
+  add_packed_records(range, std::move(chunk));
   clear_records(range, records);
 }
 
 // Encodes a response piece by piece. Each function returns the bytes that it has added.
-class PieceWriter {
+class ChunkWriter {
  public:
   std::vector<std::string> frame(Message& response) && {
     pieces_.emplace_back();
@@ -121,7 +121,7 @@ class PieceWriter {
   }
 
  private:
-  std::size_t add(std::string piece) { return pieces_.emplace_back(std::move(piece)).size(); }
+  std::size_t add(std::string chunk) { return pieces_.emplace_back(std::move(chunk)).size(); }
 
   std::size_t add_message(Message& message) {
     if (const Records records = records_of(message); records.list != nullptr) {
@@ -187,25 +187,25 @@ Message* part_with_ranges(Message& message, int number) {
 
 bool merge_packed(std::string_view bytes, Message& message, int depth) {
   const Records records = records_of(message);
-  std::string piece;
+  std::string chunk;
   while (!bytes.empty()) {
     const std::optional<WireField> field = first_field(bytes);
     if (!field || !field->is_within(bytes) || depth > kNestingMax) return false;
     const std::string_view whole = bytes.substr(0, field->size());
     bytes.remove_prefix(whole.size());
     if (records.list != nullptr && field->number == records.number) {
-      if (piece.empty() || piece.size() + whole.size() > kPieceBytes) {
-        if (!piece.empty()) add_packed_records(message, std::exchange(piece, {}));
-        piece.reserve(std::min(kPieceBytes, whole.size() + bytes.size()));
+      if (chunk.empty() || chunk.size() + whole.size() > kPieceBytes) {
+        if (!chunk.empty()) add_packed_records(message, std::exchange(chunk, {}));
+        chunk.reserve(std::min(kPieceBytes, whole.size() + bytes.size()));
       }
-      piece.append(whole);
+      chunk.append(whole);
     } else if (Message* part = part_with_ranges(message, field->number)) {
       if (!merge_packed(field->body(whole), *part, depth + 1)) return false;
     } else if (!message.MergeFromString(std::string(whole))) {
       return false;
     }
   }
-  if (!piece.empty()) add_packed_records(message, std::move(piece));
+  if (!chunk.empty()) add_packed_records(message, std::move(chunk));
   return true;
 }
 
@@ -246,8 +246,8 @@ etcdserverpb::ResponseHeader header_in(std::string_view response) {
   return header;
 }
 
-std::vector<std::string> framed_pieces(Message& response) {
-  return PieceWriter().frame(response);
+std::vector<std::string> framed_chunks(Message& response) {
+  return ChunkWriter().frame(response);
 }
 
 }  // namespace conclave::front

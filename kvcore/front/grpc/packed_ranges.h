@@ -13,7 +13,7 @@ namespace conclave::front {
 
 // The records of a large range take several times more memory as protobuf objects than in encoded
 // form. So they are *packed*: each is encoded as soon as it is read, and is kept in the response as
-// an unknown field. Only framed_pieces() can encode a response that has packed records.
+// an unknown field. Only framed_chunks() can encode a response that has packed records.
 //
 // Packing applies to the records in Range and Txn responses, and to a delete's previous values.
 
@@ -40,6 +40,6 @@ etcdserverpb::ResponseHeader header_in(std::string_view response);
 
 // Encodes `response` as a gRPC frame, in pieces that can be freed as soon as they are sent. The
 // records are moved out of `response`.
-std::vector<std::string> framed_pieces(google::protobuf::Message& response);
+std::vector<std::string> framed_chunks(google::protobuf::Message& response);
 
 }  // namespace conclave::front

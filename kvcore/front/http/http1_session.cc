@@ -210,7 +210,7 @@ void Http1Session::on_answer(Exchange& exchange, std::span<const HeaderField> fi
 }
 
 void Http1Session::on_more(Exchange&, std::size_t) {
-  ++answers_;
+  ++responses_;
   if (!is_receiving_) host_.output_is_due();
 }
 
@@ -223,17 +223,17 @@ void Http1Session::write(std::string& out, std::size_t bytes_max) {
       return;
     }
     if (!is_begun_ && head_.empty()) return;
-    if (!is_begun_) begin_answer(out);
+    if (!is_begun_) begin_response(out);
     write_body(out, bytes_max);
     if (exchange_->body_.size() > 0 || !exchange_->is_finished_) return;
-    end_answer(out);
+    end_response(out);
     take_input();
   }
 }
 
 // An answer that is complete by now is sent with its length. Any other is sent in chunks; for
 // clients with HTTP/1.0, which knows no chunks, it ends with the connection.
-void Http1Session::begin_answer(std::string& out) {
+void Http1Session::begin_response(std::string& out) {
   is_begun_ = true;
   const bool is_complete = exchange_->is_finished_ && exchange_->trailers_[0].name.empty();
   is_chunked_ = !is_complete && parser_->version() == kVersion11;
@@ -267,7 +267,7 @@ void Http1Session::write_body(std::string& out, std::size_t bytes_max) {
   }
 }
 
-void Http1Session::end_answer(std::string& out) {
+void Http1Session::end_response(std::string& out) {
   if (is_chunked_) {
     out.append("0\r\n");
     for (const auto& trailer : exchange_->trailers_) {

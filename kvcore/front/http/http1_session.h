@@ -40,7 +40,7 @@ class Http1Session final : public Session, private Exchange::Carrier {
   void ping() override;
   void go_away() override;
   void refuse(std::string_view why) override;
-  std::uint64_t answers() const override { return answers_; }
+  std::uint64_t answers() const override { return responses_; }
 
  private:
   class Parser;
@@ -55,9 +55,9 @@ class Http1Session final : public Session, private Exchange::Carrier {
   void close_exchange();
 
   void refuse_with(int status, std::string_view why);
-  void begin_answer(std::string& out);
+  void begin_response(std::string& out);
   void write_body(std::string& out, std::size_t bytes_max);
-  void end_answer(std::string& out);
+  void end_response(std::string& out);
 
   const Limits limits_;
   Host& host_;
@@ -75,7 +75,7 @@ class Http1Session final : public Session, private Exchange::Carrier {
   bool has_input_ended_ = false;
   bool is_over_ = false;
   bool is_receiving_ = false;
-  std::uint64_t answers_ = 0;
+  std::uint64_t responses_ = 0;
   std::string fault_;
 };
 

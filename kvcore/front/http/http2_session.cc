@@ -206,7 +206,7 @@ struct Http2Session::Callbacks {
     session.holdings_.unsent_bytes += exchange->body_.held_bytes();
     // Each part of a long answer counts, so that the client may ping in between: Go's client pings
     // again and again while it reads one, to measure the connection.
-    ++session.answers_;
+    ++session.responses_;
     if (size > 0 && exchange->body_.size() == 0) exchange->on_drained();
     return 0;
   }

@@ -47,7 +47,7 @@ class Http2Session final : public Session, private Exchange::Carrier {
   void go_away() override;
   void stop_answered() override;
   void refuse(std::string_view why) override;
-  std::uint64_t answers() const override { return answers_; }
+  std::uint64_t answers() const override { return responses_; }
 
  private:
   struct Callbacks;
@@ -71,7 +71,7 @@ class Http2Session final : public Session, private Exchange::Carrier {
   boost::intrusive::list<Exchange, StreamHook> streams_;
   std::size_t visits_ = 0;  // of streams by nghttp2, during receive()
   Holdings holdings_;
-  std::uint64_t answers_ = 0;
+  std::uint64_t responses_ = 0;
   std::string fault_;
   bool is_receiving_ = false;
   bool is_within_head_ = false;

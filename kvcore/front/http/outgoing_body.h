@@ -49,15 +49,15 @@ class OutgoingBody {
       out.append(rest.substr(0, part));
       taken_ += part;
       bytes -= part;
-      if (taken_ == own + (piece.shared != nullptr ? piece.shared->size() : 0)) next_piece();
+      if (taken_ == own + (piece.shared != nullptr ? piece.shared->size() : 0)) next_chunk();
     }
   }
 
   // Moves the next piece out. There must be one, and it must be whole and have no shared bytes.
-  std::string take_piece() {
+  std::string take_chunk() {
     std::string bytes = std::move(pieces_[first_].own);
     size_ -= bytes.size();
-    next_piece();
+    next_chunk();
     return bytes;
   }
 
@@ -76,15 +76,15 @@ class OutgoingBody {
     return piece.weight;
   }
 
-  static constexpr std::size_t kSentPiecesMax = 1024;
+  static constexpr std::size_t kSentChunksMax = 1024;
 
-  void next_piece() {
+  void next_chunk() {
     held_bytes_ -= pieces_[first_].weight;
     std::exchange(pieces_[first_], {});  // an assignment would keep the string's memory
     taken_ = 0;
     ++first_;
     // Removes the sent pieces now and then, also if a stream always has something left to send.
-    if (first_ < pieces_.size() && first_ < kSentPiecesMax) return;
+    if (first_ < pieces_.size() && first_ < kSentChunksMax) return;
     pieces_.erase(pieces_.begin(), pieces_.begin() + static_cast<std::ptrdiff_t>(first_));
     first_ = 0;
   }

@@ -3,19 +3,19 @@
 namespace conclave::front {
 namespace {
 
-constexpr FixedAnswer::Text kOnlyGrpc{"415", kPlainText, "only gRPC is served here\n"};
-constexpr FixedAnswer::Text kGrpcIsPosted{"405", kPlainText, "a gRPC call is a POST\n", "POST"};
-constexpr FixedAnswer::Text kUnknownHost{"421", kPlainText,
-                                         "this server has no such name (--host-whitelist)\n"};
-constexpr FixedAnswer::Text kUnknownOrigin{
+constexpr FixedResponse::Text kOnlyGrpc{"415", kPlainText, "only gRPC is served here\n"};
+constexpr FixedResponse::Text kGrpcIsPosted{"405", kPlainText, "a gRPC call is a POST\n", "POST"};
+constexpr FixedResponse::Text kUnknownHost{"421", kPlainText,
+                                           "this server has no such name (--host-whitelist)\n"};
+constexpr FixedResponse::Text kUnknownOrigin{
     "403", kPlainText, "pages of this origin may not use this server (--cors)\n"};
 
 }  // namespace
 
 // A page can give a request any type, also gRPC's. But a browser speaks HTTP/2 only over TLS, and
 // names the origin of every POST. So only gRPC's own clients may use any name for the host.
-const FixedAnswer::Text* Router::refusal_of(const PortTraits& port, const Fields& head,
-                                            bool is_grpc) const {
+const FixedResponse::Text* Router::refusal_of(const PortTraits& port, const Fields& head,
+                                              bool is_grpc) const {
   if (is_open_to_all_ || head.is_too_long()) return nullptr;  // the routes refuse a long head
   const std::string_view origin = head.find("origin");
   const bool is_grpc_client = is_grpc && origin.empty() && !head.find(":scheme").empty();
@@ -28,11 +28,11 @@ const FixedAnswer::Text* Router::refusal_of(const PortTraits& port, const Fields
 std::shared_ptr<Exchange> Router::open(const PortTraits& port, const std::shared_ptr<Calls>& calls,
                                        const Fields& head) {
   const bool is_grpc = head.find("content-type").starts_with("application/grpc");
-  if (const FixedAnswer::Text* refusal = refusal_of(port, head, is_grpc)) {
-    return std::make_shared<FixedAnswer>(head, "", *refusal);
+  if (const FixedResponse::Text* refusal = refusal_of(port, head, is_grpc)) {
+    return std::make_shared<FixedResponse>(head, "", *refusal);
   }
   if (port.offer == Offer::grpc && !is_grpc) {
-    return std::make_shared<FixedAnswer>(head, "", kOnlyGrpc);
+    return std::make_shared<FixedResponse>(head, "", kOnlyGrpc);
   }
   if (port.offer == Offer::grpc || (port.offer == Offer::everything && is_grpc)) {
     // A browser adds its user's certificate to the requests of any page.
@@ -40,7 +40,7 @@ std::shared_ptr<Exchange> Router::open(const PortTraits& port, const std::shared
       calls->certificate_name.clear();
     }
     if (head.find(":method") == "POST") return grpc_.open(calls, head, head.find(":path"));
-    return std::make_shared<FixedAnswer>(head, "", kGrpcIsPosted);
+    return std::make_shared<FixedResponse>(head, "", kGrpcIsPosted);
   }
   return web_.open(calls, head, /*has_api=*/port.offer != Offer::pages);
 }

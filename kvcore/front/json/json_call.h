@@ -27,7 +27,7 @@ namespace conclave::front {
 //
 // Threads: worker threads translate, one job of a call at a time. Everything else runs on the
 // loop's thread.
-class JsonCall final : public WebAnswer,
+class JsonCall final : public WebResponse,
                        private Exchange::Carrier,
                        private Waiter,
                        public std::enable_shared_from_this<JsonCall> {
@@ -79,7 +79,7 @@ class JsonCall final : public WebAnswer,
   void count_untranslated();
   void consume_text();
   void end_call(GrpcStatus status);
-  void finish_answer(const GrpcStatus& status);
+  void finish_response(const GrpcStatus& status);
   void close_call();
 
   const std::shared_ptr<Calls> calls_;

@@ -29,7 +29,7 @@ class CallRoom final : public api::ResponseRoom {
   void limit_size() { bytes_max_ = share_.budget().bytes_max() / 2; }
   bool is_too_large() const { return charge_.bytes() > bytes_max_; }
 
-  // Returns true if the response has packed records, so that only framed_pieces() can encode it.
+  // Returns true if the response has packed records, so that only framed_chunks() can encode it.
   bool is_packed() const { return is_packed_; }
 
   // Ends the charge. Call this when the response is freed, or when the HTTP session takes it over.

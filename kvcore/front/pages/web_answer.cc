@@ -37,8 +37,8 @@ std::string_view http_status(api::StatusCode code) {
   }
 }
 
-void WebAnswer::answer(std::string_view status, std::string_view content_type, std::string text,
-                       std::string_view allow) {
+void WebResponse::answer(std::string_view status, std::string_view content_type, std::string text,
+                         std::string_view allow) {
   const bool has_body = !is_for_head_ && !text.empty();
   respond_with(status, content_type, allow, has_body);
   if (!has_body) return;
@@ -46,8 +46,8 @@ void WebAnswer::answer(std::string_view status, std::string_view content_type, s
   finish({});
 }
 
-void WebAnswer::respond_with(std::string_view status, std::string_view content_type,
-                             std::string_view allow, bool has_body) {
+void WebResponse::respond_with(std::string_view status, std::string_view content_type,
+                               std::string_view allow, bool has_body) {
   std::array<HeaderField, 6> fields;
   std::size_t size = 0;
   fields[size++] = {":status", status};

@@ -18,9 +18,9 @@ inline constexpr std::string_view kJson = "application/json";
 std::string_view http_status(api::StatusCode code);
 
 // The answer to a request that is no gRPC call.
-class WebAnswer : public Exchange {
+class WebResponse : public Exchange {
  public:
-  ~WebAnswer() override {
+  ~WebResponse() override {
     if (page_of_ != nullptr) --page_of_->pages;
   }
   // Counts this object in Client::pages for as long as it exists.
@@ -36,11 +36,11 @@ class WebAnswer : public Exchange {
 
  protected:
   // `readers`: the origin whose pages may read the answer in a browser; "*" for all, "" for none.
-  WebAnswer(const Fields& head, std::string readers)
+  WebResponse(const Fields& head, std::string readers)
       : is_for_head_(head.find(":method") == "HEAD"), readers_(std::move(readers)) {}
 
   // Begins an answer whose body follows. answer() sends a whole one.
-  void begin_answer(std::string_view status, std::string_view content_type) {
+  void begin_response(std::string_view status, std::string_view content_type) {
     respond_with(status, content_type, {}, true);
   }
   // `allow`: the methods that the path takes, with status 405.
@@ -57,7 +57,7 @@ class WebAnswer : public Exchange {
 };
 
 // An answer with a constant text.
-class FixedAnswer final : public WebAnswer {
+class FixedResponse final : public WebResponse {
  public:
   struct Text {
     std::string_view status;
@@ -66,8 +66,8 @@ class FixedAnswer final : public WebAnswer {
     std::string_view allow{};
   };
 
-  FixedAnswer(const Fields& head, std::string readers, const Text& text)
-      : WebAnswer(head, std::move(readers)), text_(text) {}
+  FixedResponse(const Fields& head, std::string readers, const Text& text)
+      : WebResponse(head, std::move(readers)), text_(text) {}
 
  private:
   void on_end() override {

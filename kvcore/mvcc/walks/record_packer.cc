@@ -14,7 +14,7 @@ namespace conclave::mvcc {
 namespace {
 
 // Small enough for the allocator's cache of each thread.
-constexpr std::size_t kPackedPieceBytes = 28 << 10;
+constexpr std::size_t kPackedChunkBytes = 28 << 10;
 constexpr std::uint8_t kTagOfRecord = etcdserverpb::RangeResponse::kKvsFieldNumber << 3 | 2;
 
 }  // namespace
@@ -27,24 +27,24 @@ std::optional<std::size_t> RecordPacker::add(Revision revision) {
       google::protobuf::io::CodedOutputStream::WriteVarint64ToArray(record->size(), &head[1]) -
       head.data());
   const std::size_t bytes = head_bytes + record->size();
-  if (piece_.size() + bytes > piece_.capacity()) {
-    end_piece();
-    piece_.reserve(std::max(bytes, kPackedPieceBytes));
+  if (chunk_.size() + bytes > chunk_.capacity()) {
+    end_chunk();
+    chunk_.reserve(std::max(bytes, kPackedChunkBytes));
   }
-  piece_.append(reinterpret_cast<const char*>(head.data()), head_bytes).append(*record);
+  chunk_.append(reinterpret_cast<const char*>(head.data()), head_bytes).append(*record);
   return record->size();
 }
 
 void RecordPacker::end_step() {
   lookup_.reset();
-  end_piece();
+  end_chunk();
 }
 
 // The response is charged for the bytes of a piece, not for its capacity.
-void RecordPacker::end_piece() {
-  if (piece_.empty()) return;
-  if (piece_.size() < piece_.capacity() / 8 * 7) piece_.shrink_to_fit();
-  room_.add_packed(std::exchange(piece_, {}));
+void RecordPacker::end_chunk() {
+  if (chunk_.empty()) return;
+  if (chunk_.size() < chunk_.capacity() / 8 * 7) chunk_.shrink_to_fit();
+  room_.add_packed(std::exchange(chunk_, {}));
 }
 
 }  // namespace conclave::mvcc

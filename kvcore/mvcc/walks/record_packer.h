@@ -25,12 +25,12 @@ class RecordPacker {
   void end_step();
 
  private:
-  void end_piece();
+  void end_chunk();
 
   const Store& store_;
   api::ResponseRoom& room_;
   std::unique_ptr<Storage::Lookup> lookup_;
-  std::string piece_;
+  std::string chunk_;
 };
 
 }  // namespace conclave::mvcc

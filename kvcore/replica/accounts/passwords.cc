@@ -54,15 +54,15 @@ std::optional<Refusal> Passwords::hash(RequestId id, google::protobuf::Message* 
 
 // Logins under one name, which anybody can send, must not take the places of all other users.
 bool Passwords::has_room_for(const std::string& user) const {
-  if (under_way_.size() < kUnderWayMax) return true;
+  if (in_flight_.size() < kInFlightMax) return true;
   std::size_t own = 0;
-  for (const auto& [number, call] : under_way_) {
+  for (const auto& [number, call] : in_flight_) {
     if (call.proposal.login().caller().user() == user && ++own >= kPlacesOfEach) return false;
   }
   return true;
 }
 
-std::optional<Refusal> Passwords::begin(UnderWay call, std::string password, std::string hash) {
+std::optional<Refusal> Passwords::begin(InFlight call, std::string password, std::string hash) {
   const Caller& caller = call.proposal.login().caller();
   if (!has_room_for(caller.user())) return Refusal::too_many_requests;
   const std::uint64_t number = next_number_++;
@@ -71,18 +71,18 @@ std::optional<Refusal> Passwords::begin(UnderWay call, std::string password, std
                                         std::move(hash),
                                         {caller.user(), caller.revision()},
                                         call.deadline});
-  under_way_.emplace(number, std::move(call));
+  in_flight_.emplace(number, std::move(call));
   return std::nullopt;
 }
 
 void Passwords::done(std::uint64_t number, std::optional<std::string> text, Instant now) {
-  auto found = under_way_.extract(number);
+  auto found = in_flight_.extract(number);
   if (found.empty()) return;
-  UnderWay& call = found.mapped();
+  InFlight& call = found.mapped();
   if (const auto refusal = finish(call, std::move(text), now)) core_.answer(call.id, refusal);
 }
 
-std::optional<Refusal> Passwords::finish(UnderWay& call, std::optional<std::string> text,
+std::optional<Refusal> Passwords::finish(InFlight& call, std::optional<std::string> text,
                                          Instant now) {
   Proposal& proposal = call.proposal;
   if (proposal.has_login()) {
@@ -107,17 +107,17 @@ std::optional<Refusal> Passwords::finish(UnderWay& call, std::optional<std::stri
 }
 
 bool Passwords::give_up(const google::protobuf::Message* response) {
-  for (auto call = under_way_.begin(); call != under_way_.end(); ++call) {
+  for (auto call = in_flight_.begin(); call != in_flight_.end(); ++call) {
     if (call->second.response != response) continue;
     core_.answer(call->second.id, Refusal::stopped);
-    under_way_.erase(call);
+    in_flight_.erase(call);
     return true;
   }
   return false;
 }
 
 void Passwords::expire(Instant now) {
-  std::erase_if(under_way_, [&](const auto& each) {
+  std::erase_if(in_flight_, [&](const auto& each) {
     if (each.second.deadline > now) return false;
     core_.answer(each.second.id, Refusal::timeout);
     return true;
@@ -125,7 +125,7 @@ void Passwords::expire(Instant now) {
 }
 
 void Passwords::abandon(Refusal refusal) {
-  for (const auto& [number, call] : std::exchange(under_way_, {})) core_.answer(call.id, refusal);
+  for (const auto& [number, call] : std::exchange(in_flight_, {})) core_.answer(call.id, refusal);
 }
 
 }  // namespace conclave::replica

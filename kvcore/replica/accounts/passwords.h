@@ -32,17 +32,17 @@ class Passwords {
   // Gives up the call that has this response; false if it does not wait here.
   bool give_up(const google::protobuf::Message* response);
 
-  std::size_t callers() const { return under_way_.size(); }
+  std::size_t callers() const { return in_flight_.size(); }
   void expire(Instant now);
   void abandon(api::Refusal refusal);
 
  private:
   // More than this many cannot be hashed before their callers give up.
-  static constexpr std::size_t kUnderWayMax = 1000;
+  static constexpr std::size_t kInFlightMax = 1000;
   // Beyond that, each user can still have this many under way.
   static constexpr std::size_t kPlacesOfEach = 16;
 
-  struct UnderWay {
+  struct InFlight {
     RequestId id;
     google::protobuf::Message* response;
     Proposal proposal;  // lacks the hash or the token
@@ -50,13 +50,13 @@ class Passwords {
   };
 
   bool has_room_for(const std::string& user) const;
-  std::optional<api::Refusal> begin(UnderWay call, std::string password, std::string hash);
-  std::optional<api::Refusal> finish(UnderWay& call, std::optional<std::string> text, Instant now);
+  std::optional<api::Refusal> begin(InFlight call, std::string password, std::string hash);
+  std::optional<api::Refusal> finish(InFlight& call, std::optional<std::string> text, Instant now);
 
   Core& core_;
   Proposals& proposals_;
   std::uint64_t next_number_ = 1;
-  std::map<std::uint64_t, UnderWay> under_way_;
+  std::map<std::uint64_t, InFlight> in_flight_;
 };
 
 }  // namespace conclave::replica

@@ -36,10 +36,10 @@ class LeaseKeeper {
     renewal_sequence_ = sequence;
     begun_ = now;
     pause_until_ = now + kRenewalPause;
-    under_way_.swap(waiting_);
+    in_flight_.swap(waiting_);
     LeaseRenew renew;
-    renew.mutable_ids()->Reserve(static_cast<int>(under_way_.size()));
-    for (Renewal& renewal : under_way_) {
+    renew.mutable_ids()->Reserve(static_cast<int>(in_flight_.size()));
+    for (Renewal& renewal : in_flight_) {
       renew.add_ids(renewal.lease);
       if (renewal.first_sequence == 0) renewal.first_sequence = sequence;
     }
@@ -63,9 +63,9 @@ class LeaseKeeper {
   std::vector<Renewal> finish_renewal(std::uint64_t sequence) {
     if (sequence == renewal_sequence_) {
       renewal_sequence_ = 0;
-      return std::exchange(under_way_, {});
+      return std::exchange(in_flight_, {});
     }
-    std::vector<Renewal>& oldest = renewal_sequence_ != 0 ? under_way_ : waiting_;
+    std::vector<Renewal>& oldest = renewal_sequence_ != 0 ? in_flight_ : waiting_;
     const auto later = std::ranges::find_if(oldest, [sequence](const Renewal& renewal) {
       return renewal.first_sequence == 0 || renewal.first_sequence > sequence;
     });
@@ -83,8 +83,8 @@ class LeaseKeeper {
   // The entries under way may be lost: their renewals go into the next one. Renewing twice does no
   // harm.
   void restart() {
-    waiting_.insert(waiting_.begin(), under_way_.begin(), under_way_.end());
-    under_way_.clear();
+    waiting_.insert(waiting_.begin(), in_flight_.begin(), in_flight_.end());
+    in_flight_.clear();
     renewal_sequence_ = 0;
     expiry_sequence_ = 0;
   }
@@ -92,27 +92,27 @@ class LeaseKeeper {
   // Returns all callers. The entries under way may still be applied.
   std::vector<RequestId> take_all() {
     std::vector<RequestId> all;
-    for (const Renewal& renewal : under_way_) all.push_back(renewal.id);
+    for (const Renewal& renewal : in_flight_) all.push_back(renewal.id);
     for (const Renewal& renewal : waiting_) all.push_back(renewal.id);
-    under_way_.clear();
+    in_flight_.clear();
     waiting_.clear();
     renewal_sequence_ = 0;
     expiry_sequence_ = 0;
     return all;
   }
   bool overdue(Instant now) const {
-    return (!under_way_.empty() && under_way_.front().deadline <= now) ||
+    return (!in_flight_.empty() && in_flight_.front().deadline <= now) ||
            (!waiting_.empty() && waiting_.front().deadline <= now);
   }
-  bool idle() const { return waiting_.empty() && under_way_.empty(); }
-  std::size_t size() const { return waiting_.size() + under_way_.size(); }
+  bool idle() const { return waiting_.empty() && in_flight_.empty(); }
+  std::size_t size() const { return waiting_.size() + in_flight_.size(); }
 
  private:
   // Short compared with the smallest TTL, which is a second.
   static constexpr Duration kRenewalPause = std::chrono::milliseconds(20);
 
   std::vector<Renewal> waiting_;
-  std::vector<Renewal> under_way_;
+  std::vector<Renewal> in_flight_;
   std::uint64_t renewal_sequence_ = 0;  // 0: none under way
   std::uint64_t expiry_sequence_ = 0;
   Instant begun_{};

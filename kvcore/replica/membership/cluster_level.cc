@@ -63,9 +63,9 @@ void LevelUpgrade::proceed(Instant now) {
   if (!core_.is_ready() || !core_.may_send() || core_.draining) return;
   const Level level = level_to_propose();
   CONCLAVE_CHECK(level <= core_.options.level, "a member proposes no level above its own");
-  const bool is_under_way =
+  const bool is_in_flight =
       level == proposed_ && now - proposed_at_ < core_.options.election_timeout();
-  if (level <= recorded || is_under_way) return;
+  if (level <= recorded || is_in_flight) return;
   proposed_ = level;
   proposed_at_ = now;
   proposals_.propose_own(level_proposal(level), now);

@@ -31,7 +31,7 @@ std::optional<PeerRefusal> refusal_of_peer(const Membership& membership, std::ui
 
 // Says which machines can reach this process at some peer URLs. `elsewhere` means that the URLs do
 // not seem to point to this process, which is also the result behind NAT.
-enum class Reach : std::uint8_t { elsewhere, from_this_machine, from_others };
+enum class Reach : std::uint8_t { elsewhere, from_this_host, from_others };
 
 struct PeerAddress {
   std::vector<std::string> urls;

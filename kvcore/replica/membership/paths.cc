@@ -98,7 +98,7 @@ void Paths::tick_leader() {
     // Raft sends a follower that lacks entries an append after each heartbeat, or a snapshot.
     path.wait = follower->second.match < log.last_index() ? path.wait + tick : Duration();
     // Another follower may have committed them already.
-    if (peers_[id].hides_pieces) path.grace = time_for_entries_after(follower->second.match);
+    if (peers_[id].hides_chunks) path.grace = time_for_entries_after(follower->second.match);
     // Making and loading a snapshot take time too, so such a wait alone proves nothing.
     if (follower->second.state != raft::ProgressState::snapshot)
       longest = std::max({longest, overdue(id), path.complaint + tick});
@@ -179,7 +179,7 @@ Duration Paths::overdue(raft::NodeId peer) const {
   const auto path = reign_.paths.find(peer);
   if (path == reign_.paths.end()) return {};
   const auto known = peers_.find(peer);
-  if (known == peers_.end() || !known->second.hides_pieces) return path->second.wait;
+  if (known == peers_.end() || !known->second.hides_chunks) return path->second.wait;
   return path->second.wait - path->second.grace;
 }
 

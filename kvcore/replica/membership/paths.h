@@ -27,7 +27,7 @@ class Paths {
   void received(raft::NodeId from, const PeerContent& content);
   void piece_arrived(raft::NodeId from) { ++peers_[from].arrivals; }
   // Set `hides` if the link cannot report partial messages. Long messages then get more time.
-  void hide_pieces(raft::NodeId peer, bool hides) { peers_[peer].hides_pieces = hides; }
+  void hide_pieces(raft::NodeId peer, bool hides) { peers_[peer].hides_chunks = hides; }
 
   // Returns true if commits have been stuck for kStallTimeout, even across changes of the leader.
   bool commit_hangs() const { return core_.has_leader() && stuck_time_ >= kStallTimeout; }
@@ -40,7 +40,7 @@ class Paths {
     // The number of messages and partial messages from the peer on the bulk lane. It starts at 1,
     // because 0 in a heartbeat means that the sender does not count.
     std::uint64_t arrivals = 1;
-    bool hides_pieces = false;
+    bool hides_chunks = false;
     Duration shunned_for{};  // a peer that failed to lead is not made leader for this long
   };
   // The state of the path from this member to one peer. It is reset when the leader changes.

@@ -20,7 +20,7 @@ void Readiness::tick() {
 
 // A member that restarts, or whose machine dies, gets and loses its links at different times.
 void Readiness::count_missing_links(const std::set<raft::NodeId>& unlinked) {
-  const Duration patience =
+  const Duration timeout =
       std::max<Duration>(std::chrono::seconds(10), 5 * core_.options.election_timeout());
   const bool is_judge = core_.is_ready() && core_.raft.config().is_voter(core_.options.self.id);
   std::map<raft::NodeId, Duration> before = std::exchange(missing_for_, {});
@@ -28,7 +28,7 @@ void Readiness::count_missing_links(const std::set<raft::NodeId>& unlinked) {
   for (const raft::NodeId voter : unlinked) {
     if (!is_judge || link_to(voter) == 0) continue;
     missing_for_[voter] = before[voter] + core_.options.tick;
-    if (missing_for_[voter] >= patience) core_.missing_links.push_back(name_of(voter));
+    if (missing_for_[voter] >= timeout) core_.missing_links.push_back(name_of(voter));
   }
 }
 
@@ -61,11 +61,11 @@ std::string Readiness::obstacle() const {
            name_of(link_to(voter)) + " has one";
   }
   // A question or its answer may be lost, so the wait is limited.
-  const bool awaits_answers =
+  const bool awaits_responses =
       !unlinked.empty() && ticks_asked_ < core_.options.election_ticks &&
       std::ranges::any_of(core_.peer_levels.linked(),
                           [this](raft::NodeId peer) { return !links_of_others_.contains(peer); });
-  return awaits_answers ? "this member is asking which other members are running" : "";
+  return awaits_responses ? "this member is asking which other members are running" : "";
 }
 
 std::set<raft::NodeId> Readiness::unlinked_voters() const {

@@ -86,10 +86,10 @@ bool ReadWalks::can_continue(const Entry& entry, bool is_oldest) const {
 }
 
 std::optional<std::size_t> ReadWalks::next_of(std::uint64_t client, const Queue& queue) const {
-  const std::size_t under_way = std::min(queue.entries.size(), count_max(client));
+  const std::size_t in_flight = std::min(queue.entries.size(), count_max(client));
   std::optional<std::size_t> first;
   auto entry = queue.entries.begin();
-  for (std::size_t position = 0; position < under_way; ++position, ++entry) {
+  for (std::size_t position = 0; position < in_flight; ++position, ++entry) {
     if ((first && position < queue.turn) || !can_continue(*entry, position == 0)) continue;
     if (position >= queue.turn) return position;
     first = position;

@@ -38,7 +38,7 @@ void CorruptionChecks::tick(Instant now) {
 
   const HashChecks::Work work = checks_.next(view, now);
   for (const auto& [to, question] : work.questions) core_.send(to, question);
-  for (const auto& [to, answer] : work.answers) core_.send(to, answer);
+  for (const auto& [to, response] : work.answers) core_.send(to, response);
   for (const raft::NodeId member : work.differ) {
     Proposal proposal;
     *proposal.mutable_alarm_change() = alarm_change(etcdserverpb::CORRUPT, member);

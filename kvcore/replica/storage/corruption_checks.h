@@ -20,7 +20,7 @@ class CorruptionChecks {
   void receive(raft::NodeId from, const HashQuestion& question, Instant now) {
     checks_.receive(from, question, now);
   }
-  void receive(raft::NodeId from, const HashAnswer& answer) { checks_.receive(from, answer); }
+  void receive(raft::NodeId from, const HashAnswer& response) { checks_.receive(from, response); }
 
   // Removes this check's hash result from the output before the driver sees it. The member computes
   // the hash like a client's HashKV, under a reserved request id.

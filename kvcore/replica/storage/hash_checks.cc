@@ -16,7 +16,7 @@ constexpr Duration kAskAgain = std::chrono::seconds(1);
 
 HashChecks::Work HashChecks::next(const View& view, Instant now) {
   Work work;
-  send_answers(view, work);
+  send_responses(view, work);
   begin_if_due(view, now);
   if (round_) {
     ask(view, now, work);
@@ -30,12 +30,12 @@ HashChecks::Work HashChecks::next(const View& view, Instant now) {
   return work;
 }
 
-void HashChecks::send_answers(const View& view, Work& work) {
-  for (const auto& [to, answer] : std::exchange(answers_, {})) {
+void HashChecks::send_responses(const View& view, Work& work) {
+  for (const auto& [to, response] : std::exchange(responses_, {})) {
     if (to == view.self) {
-      receive(to, answer);
+      receive(to, response);
     } else {
-      work.answers.emplace_back(to, answer);
+      work.answers.emplace_back(to, response);
     }
   }
 }
@@ -93,9 +93,9 @@ HashChecks::Groups HashChecks::groups(raft::NodeId self) const {
   if (own == round_->answers.end() || own->second.compact_revision == HashAnswer::kNoHash) {
     return groups;
   }
-  for (const auto& [member, answer] : round_->answers) {
-    if (answer.compact_revision != own->second.compact_revision) continue;
-    groups[answer.hash].push_back(member);
+  for (const auto& [member, response] : round_->answers) {
+    if (response.compact_revision != own->second.compact_revision) continue;
+    groups[response.hash].push_back(member);
   }
   return groups;
 }
@@ -146,16 +146,16 @@ void HashChecks::receive(raft::NodeId from, const HashQuestion& question, Instan
   asked_[from] = {from, question, now};
 }
 
-void HashChecks::receive(raft::NodeId from, const HashAnswer& answer) {
-  if (round_ && round_->number == answer.number && round_->members.contains(from)) {
-    round_->answers[from] = answer;
+void HashChecks::receive(raft::NodeId from, const HashAnswer& response) {
+  if (round_ && round_->number == response.number && round_->members.contains(from)) {
+    round_->answers[from] = response;
   }
 }
 
 void HashChecks::hashed(const HashAnswer& hash) {
   if (!hashing_) return;
-  answers_.emplace_back(hashing_->by,
-                        HashAnswer{hashing_->question.number, hash.compact_revision, hash.hash});
+  responses_.emplace_back(hashing_->by,
+                          HashAnswer{hashing_->question.number, hash.compact_revision, hash.hash});
   hashing_.reset();
 }
 

@@ -73,7 +73,7 @@ class HashChecks {
 
   Work next(const View& view, Instant now);
   void receive(raft::NodeId from, const HashQuestion& question, Instant now);
-  void receive(raft::NodeId from, const HashAnswer& answer);
+  void receive(raft::NodeId from, const HashAnswer& response);
   void hashed(const HashAnswer& hash);  // `number` is ignored
 
   // The check at the start has not ended.
@@ -99,7 +99,7 @@ class HashChecks {
   // The members that can be compared with this one, by their hash.
   using Groups = std::map<std::uint32_t, std::vector<raft::NodeId>>;
 
-  void send_answers(const View& view, Work& work);
+  void send_responses(const View& view, Work& work);
   void begin_if_due(const View& view, Instant now);
   void ask(const View& view, Instant now, Work& work);
   void begin_hash(const View& view, Instant now, Work& work);
@@ -116,7 +116,7 @@ class HashChecks {
   // The latest question of each member to this one, and the one whose hash is being computed.
   std::map<raft::NodeId, Asked> asked_;
   std::optional<Asked> hashing_;
-  std::vector<std::pair<raft::NodeId, HashAnswer>> answers_;
+  std::vector<std::pair<raft::NodeId, HashAnswer>> responses_;
 };
 
 }  // namespace conclave::replica

@@ -40,7 +40,7 @@ class Quota {
   }
 
  private:
-  std::uint64_t bytes_under_way() const;
+  std::uint64_t bytes_in_flight() const;
   bool propose_alarm(std::uint64_t member, bool raise, Instant now);
 
   Core& core_;

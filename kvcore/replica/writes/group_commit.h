@@ -25,11 +25,11 @@ class GroupCommit {
   void note_release(std::string_view key) {
     if (key == last_released_) return;
     last_released_ = key;
-    is_release_under_way_ = true;
+    is_release_in_flight_ = true;
   }
   // Call this when all entries of the log are committed.
   void note_idle(Instant now) {
-    if (std::exchange(is_release_under_way_, false)) busy_until_ = now + window_;
+    if (std::exchange(is_release_in_flight_, false)) busy_until_ = now + window_;
   }
 
   // Returns true if a write that finds the log idle should wait. If so, call end_wait() afterwards.
@@ -64,7 +64,7 @@ class GroupCommit {
 
   const Duration window_;
   std::string last_released_;
-  bool is_release_under_way_ = false;
+  bool is_release_in_flight_ = false;
   Instant busy_until_ = Instant::min();
   int credit_ = 0;
   int pause_ = kFirstPause;

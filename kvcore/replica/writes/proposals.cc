@@ -159,7 +159,7 @@ std::optional<Refusal> Proposals::append(Proposal& proposal, const WriteCosts::C
   append_lone(/*has_company=*/true);
   if (proposal.has_member_change()) {
     // The leader checks rights here: the follower may not know yet that authentication is on.
-    if (const auto refusal = core_.state.refuse_for_rights(proposal)) return refusal;
+    if (const auto refusal = core_.state.refuse_for_permissions(proposal)) return refusal;
     return members_.propose(proposal.member_change(), payload, now);
   }
   if (proposal.has_txn() && payload.size() <= kTurnBytesMax && cost.copied_bytes == 0) {

@@ -80,7 +80,7 @@ class Proposals {
     return pending_.bytes() + parked_.bytes() + delayed_.bytes() + delayed_long_.bytes();
   }
   // What the entries under way will add to the store beyond their own size.
-  std::uint64_t copies_under_way() const { return costs_.copies_under_way(); }
+  std::uint64_t copies_in_flight() const { return costs_.copies_in_flight(); }
   // How many writes have reached their deadline since the start.
   std::uint64_t timed_out() const { return timed_out_; }
 

@@ -228,14 +228,14 @@ Result<StateMachine::Outcome> StateMachine::apply_request(const Proposal& propos
 
 std::optional<api::Refusal> StateMachine::refusal_of(const Proposal& proposal) const {
   if (accounts_.enabled()) {
-    if (const auto refusal = refuse_for_rights(proposal)) return refusal;
+    if (const auto refusal = refuse_for_permissions(proposal)) return refusal;
   }
   return alarms_.refusal_of(proposal);
 }
 
 // The member that proposed the entry may not have known yet that authentication is on. Then the
 // entry names no user, and is refused.
-std::optional<api::Refusal> StateMachine::refuse_for_rights(const Proposal& proposal) const {
+std::optional<api::Refusal> StateMachine::refuse_for_permissions(const Proposal& proposal) const {
   if (proposal.by_member()) return std::nullopt;
   const std::optional<api::AnyCall> call = call_of(proposal);
   if (!call) return std::nullopt;

@@ -69,7 +69,7 @@ class StateMachine {
   Result<Outcome> apply(const raft::Entry& entry, const Proposal& proposal,
                         google::protobuf::Message* response);
   // Returns a refusal if the proposal's user lacks a right. apply() also makes this check.
-  std::optional<api::Refusal> refuse_for_rights(const Proposal& proposal) const;
+  std::optional<api::Refusal> refuse_for_permissions(const Proposal& proposal) const;
   // Applies an entry of kind config_change. `config`: raft's configuration after it. `change`: the
   // operator's request, or null if it was refused.
   void apply_config(const raft::Entry& entry, const raft::ConfigState& config,

@@ -61,7 +61,7 @@ WriteCosts::Cost WriteCosts::of(const etcdserverpb::TxnRequest& txn, std::size_t
 WriteCosts::Cost WriteCosts::of(const etcdserverpb::PutRequest& put) {
   if (!put.ignore_value()) return {};
   const std::uint64_t stored = core_.state.store().value_bytes({put.key(), {}});
-  return {0, std::max(stored, value_bytes_under_way(put.key()))};
+  return {0, std::max(stored, value_bytes_in_flight(put.key()))};
 }
 
 std::size_t WriteCosts::work_of(const etcdserverpb::Compare& compare, std::size_t& weighed) const {
@@ -87,7 +87,7 @@ std::size_t WriteCosts::weigh(const mvcc::KeyRange& range, std::size_t each,
   return work;
 }
 
-std::uint64_t WriteCosts::value_bytes_under_way(const std::string& key) {
+std::uint64_t WriteCosts::value_bytes_in_flight(const std::string& key) {
   const raft::Log& log = core_.raft.log();
   const raft::Index applied = std::max(core_.state.applied_index(), log.compacted().index);
   if (applied >= log.last_index()) {
@@ -161,7 +161,7 @@ std::optional<api::Refusal> WriteCosts::refusal_of(const Cost& cost) const {
 // As with other writes, one may exceed the bound.
 std::optional<api::Refusal> WriteCosts::refuse_for_memory(const Cost& cost) const {
   if (cost.copied_bytes == 0) return std::nullopt;
-  const std::uint64_t ahead = copies_under_way() + core_.state.store().uncommitted_growth_bytes();
+  const std::uint64_t ahead = copies_in_flight() + core_.state.store().uncommitted_growth_bytes();
   if (ahead < core_.options.max_uncommitted_bytes) return std::nullopt;
   return api::Refusal::too_many_requests;
 }
@@ -175,7 +175,7 @@ void WriteCosts::appended(const Cost& cost) {
   copies_.push_back({index, (copies_.empty() ? 0 : copies_.back().bytes) + cost.copied_bytes});
 }
 
-std::uint64_t WriteCosts::copies_under_way() const {
+std::uint64_t WriteCosts::copies_in_flight() const {
   const raft::Index applied = core_.state.applied_index();
   if (copies_.empty() || copies_.back().index <= applied || !core_.leads()) return 0;
   const auto first = std::ranges::upper_bound(copies_, applied, {}, &Sized::index);

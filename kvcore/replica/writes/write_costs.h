@@ -43,7 +43,7 @@ class WriteCosts {
   // Records the cost of the entry that was just appended to the log.
   void appended(const Cost& cost);
   // Returns the bytes that this leader's appended but unapplied entries will copy.
-  std::uint64_t copies_under_way() const;
+  std::uint64_t copies_in_flight() const;
 
  private:
   struct Sized {
@@ -56,7 +56,7 @@ class WriteCosts {
   std::size_t work_of(const etcdserverpb::Compare& compare, std::size_t& weighed) const;
   std::size_t work_of(const etcdserverpb::DeleteRangeRequest& erase, std::size_t& weighed) const;
   std::size_t weigh(const mvcc::KeyRange& range, std::size_t each, std::size_t& weighed) const;
-  std::uint64_t value_bytes_under_way(const std::string& key);
+  std::uint64_t value_bytes_in_flight(const std::string& key);
   void read_log();
   void note_puts(const etcdserverpb::TxnRequest& txn, raft::Index index);
   void note_put(const etcdserverpb::PutRequest& put, raft::Index index);

@@ -11,10 +11,10 @@ namespace conclave::transport {
 namespace {
 
 // One call reads or writes at most a few pieces, since its thread also serves the clients.
-constexpr std::size_t kDirectPieceBytes = 128 << 10;
-constexpr int kDirectPiecesAtOnce = 8;
+constexpr std::size_t kDirectChunkBytes = 128 << 10;
+constexpr int kDirectChunksAtOnce = 8;
 // More than the buffer of a socket holds.
-constexpr int kDirectPiecesAtClose = 128;
+constexpr int kDirectChunksAtClose = 128;
 
 }  // namespace
 
@@ -48,7 +48,7 @@ void DirectConnection::on_ready(std::uint32_t events) {
   }
   if ((events & ~std::uint32_t{EPOLLOUT}) == 0) return;
   const std::lock_guard delivering(delivery_mutex_);
-  for (int i = 0; i < kDirectPiecesAtOnce && read_some(); ++i) continue;
+  for (int i = 0; i < kDirectChunksAtOnce && read_some(); ++i) continue;
 }
 
 // The peer's ping may wait behind many packets, and this end may not read yet. So the peer gets a
@@ -64,7 +64,7 @@ void DirectConnection::check_liveness(std::chrono::milliseconds passed,
 
 void DirectConnection::close() {
   const std::lock_guard delivering(delivery_mutex_);
-  for (int i = 0; i < kDirectPiecesAtClose && read_some(); ++i) continue;
+  for (int i = 0; i < kDirectChunksAtClose && read_some(); ++i) continue;
   const std::lock_guard lock(mutex_);
   is_broken_ = true;
   is_reading_ = false;
@@ -89,7 +89,7 @@ bool DirectConnection::read_some() {
 }
 
 bool DirectConnection::receive(FrameReader::Found& found) {
-  static thread_local std::string buffer(kDirectPieceBytes, '\0');
+  static thread_local std::string buffer(kDirectChunkBytes, '\0');
   const ssize_t size = recv(socket_.fd.get(), buffer.data(), buffer.size(), 0);
   if (size < 0 && errno == EAGAIN) return false;
   if (size > 0) {
@@ -119,10 +119,10 @@ void DirectConnection::send_control_frame(std::uint32_t frame) {
 bool DirectConnection::prepare_output() {
   if (sent_ < output_.size()) return true;
   sent_ = 0;
-  if (output_.capacity() > 2 * kDirectPieceBytes) std::string().swap(output_);
+  if (output_.capacity() > 2 * kDirectChunkBytes) std::string().swap(output_);
   output_ = control_frame_;
   control_frame_.clear();
-  for (const std::string& packet : queue_.take(kDirectPieceBytes)) append_frame(output_, packet);
+  for (const std::string& packet : queue_.take(kDirectChunkBytes)) append_frame(output_, packet);
   if (output_.empty() || socket_.tls == nullptr) return !output_.empty();
   const bool is_encrypted = socket_.tls->encrypt(output_);
   output_.clear();
@@ -132,7 +132,7 @@ bool DirectConnection::prepare_output() {
 }
 
 void DirectConnection::write_some() {
-  for (int i = 0; i < kDirectPiecesAtOnce; ++i) {
+  for (int i = 0; i < kDirectChunksAtOnce; ++i) {
     is_blocked_ = !is_broken_ && prepare_output();
     if (!is_blocked_) break;
     const ssize_t size =

@@ -32,12 +32,12 @@ bool lacks_acknowledgers(const ServiceNotes& notes, std::int64_t copies) {
 }  // namespace
 
 bool CandidateCopies::leads() const {
-  return role_.state() == CandidateRole::State::leading && !memory_.view().pause;
+  return role_.state() == CandidateRole::State::leading && !history_.view().pause;
 }
 
 void CandidateCopies::load() {
-  const auto record = memory_.records().find(context_.candidate);
-  if (record == memory_.records().end()) return;
+  const auto record = history_.records().find(context_.candidate);
+  if (record == history_.records().end()) return;
   facts_ = {.has_unreplicated_writes = has_unreplicated_writes(record->second),
             .may_be_lowered = record->second.alone.may_be_lowered};
 }
@@ -45,12 +45,12 @@ void CandidateCopies::load() {
 void CandidateCopies::advance(Instant now) {
   const std::int64_t copies = context_.config.copies;
   wait_text_.clear();
-  if (copies == 0 || !memory_.has_read()) return;
+  if (copies == 0 || !history_.has_read()) return;
   if (!std::exchange(has_loaded_, true)) load();
   // The service is still promoted during a pause, and after a crash of the previous process.
-  const Term* last = memory_.view().last_promoted();
+  const Term* last = history_.view().last_promoted();
   const bool is_promoted =
-      last != nullptr && last->id == memory_.own_term() && !memory_.is_demoted();
+      last != nullptr && last->id == history_.own_term() && !history_.is_demoted();
   const bool has_too_few = commits_with_too_few(role_.notes(), copies);
   if (is_promoted && has_too_few) facts_.has_unreplicated_writes = true;
   if (role_.state() != CandidateRole::State::leading) {
@@ -64,7 +64,7 @@ void CandidateCopies::advance(Instant now) {
       !has_too_few && !facts_.may_be_lowered && (role_.notes().copies != 0 || !counts_copies_);
   if (!leads() || (!has_enough && request_ == 0)) goal_.reset();
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (!leads() || snapshot == nullptr || !memory_.is_current()) return;
+  if (!leads() || snapshot == nullptr || !history_.is_current()) return;
 
   note_request(now, *snapshot);
   if (request_ != 0) {
@@ -90,7 +90,7 @@ void CandidateCopies::advance(Instant now) {
 
 void CandidateCopies::note_request(Instant now, const Snapshot& snapshot) {
   const bool is_asked =
-      role_.notes().can_set_copies && is_asked_to_go_alone(snapshot, memory_.view());
+      role_.notes().can_set_copies && is_asked_to_go_alone(snapshot, history_.view());
   const std::int64_t request = is_asked ? snapshot.alone_revision : 0;
   if (std::exchange(request_, request) == request) return;
   goal_.reset();
@@ -106,7 +106,7 @@ void CandidateCopies::note_request(Instant now, const Snapshot& snapshot) {
 // An operator gives --go-alone before rebooting a replica, so that no write has to wait. The
 // request must then outlast the time in which that replica is still there, and has caught up.
 bool CandidateCopies::expects_departure(Instant now, const Snapshot& snapshot) {
-  if (term_id(snapshot.alone.value().key) != memory_.own_term()) return false;
+  if (term_id(snapshot.alone.value().key) != history_.own_term()) return false;
   for (auto each = staying_.begin(); each != staying_.end();) {
     const Entry* replica = snapshot.entry_at(each->first);
     std::optional<Instant>& failing_since = each->second;
@@ -128,7 +128,7 @@ bool CandidateCopies::is_goal_reached(Instant now, const Snapshot& snapshot) {
     goal_->position = position_.position();
   }
   const Rank goal = goal_->position;
-  return goal && count_replicas_at(snapshot, memory_.view(), *goal) + 1 >= context_.config.copies;
+  return goal && count_replicas_at(snapshot, history_.view(), *goal) + 1 >= context_.config.copies;
 }
 
 // The answer is ignored, because a successful deletion shows up in the next snapshot.
@@ -144,7 +144,7 @@ void CandidateCopies::delete_request(Instant now, const Snapshot& snapshot) {
 
 void CandidateCopies::send_order(Instant now, bool is_entry_stored) {
   if (!leads() || !facts_.may_be_lowered || ordered_for_) return;
-  if (context_.reader.snapshot() == nullptr || !memory_.is_current()) return;
+  if (context_.reader.snapshot() == nullptr || !history_.is_current()) return;
   if (request_ != 0 && (facts_.confirmed_request == request_ || !is_entry_stored)) return;
   if (!role_.notes().can_set_copies) {
     // The hook was removed while the candidate was stopped. Only the service's reports count now.
@@ -178,10 +178,10 @@ void CandidateCopies::on_answer(Instant now, bool succeeded) {
 // A successor has its predecessor's unreplicated writes, which makes two copies of them. If that is
 // still too few, the successor takes over the duty to hold the other replicas back.
 void CandidateCopies::on_promoted() {
-  const Term* before = memory_.view().last_promoted(1);
+  const Term* before = history_.view().last_promoted(1);
   if (context_.config.copies <= 2 || before == nullptr) return;
-  const auto record = memory_.records().find(before->candidate);
-  if (record != memory_.records().end() && has_unreplicated_writes(record->second)) {
+  const auto record = history_.records().find(before->candidate);
+  if (record != history_.records().end() && has_unreplicated_writes(record->second)) {
     facts_.has_unreplicated_writes = true;
   }
 }

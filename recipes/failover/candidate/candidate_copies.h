@@ -6,7 +6,7 @@
 #include <string>
 
 #include "conclave/failover/candidate/candidate_context.h"
-#include "conclave/failover/candidate/candidate_memory.h"
+#include "conclave/failover/candidate/candidate_history.h"
 #include "conclave/failover/candidate/candidate_position.h"
 #include "conclave/failover/candidate/candidate_role.h"
 
@@ -26,9 +26,9 @@ namespace conclave::election {
 // the service may commit alone by our order, the candidate says that it has unreplicated writes.
 class CandidateCopies {
  public:
-  CandidateCopies(CandidateContext& context, const CandidateMemory& memory,
+  CandidateCopies(CandidateContext& context, const CandidateHistory& history,
                   CandidatePosition& position, const CandidateRole& role)
-      : context_(context), memory_(memory), position_(position), role_(role) {}
+      : context_(context), history_(history), position_(position), role_(role) {}
 
   // Call this after every input, before add_to().
   void advance(Instant now);
@@ -59,7 +59,7 @@ class CandidateCopies {
   void delete_request(Instant now, const Snapshot& snapshot);
 
   CandidateContext& context_;
-  const CandidateMemory& memory_;
+  const CandidateHistory& history_;
   CandidatePosition& position_;
   const CandidateRole& role_;
 

@@ -118,7 +118,7 @@ void CandidateMachine::check_invariants(Moment moment) const {
                  "a leader has the first key, or its peers' promises");
   CONCLAVE_CHECK(!acts || failsafe_.with_promises(moment).session_valid(),
                  "a leader is demoted before its deadline");
-  CONCLAVE_CHECK(!acts || !memory_.owes_demotion(), "a leader owes no demotion");
+  CONCLAVE_CHECK(!acts || !history_.owes_demotion(), "a leader owes no demotion");
   CONCLAVE_CHECK(role_.state() == RoleState::leading || published_role().ready.empty(),
                  "only a promoted leader is announced");
 }
@@ -127,22 +127,22 @@ void CandidateMachine::check_invariants(Moment moment) const {
 // dead processes, and rejoins the queue early if no former leader can still be active.
 void CandidateMachine::shorten_outage(Instant now) {
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (!context_.config.is_remembered || snapshot == nullptr || !memory_.is_current()) return;
-  const bool is_demoted = role_.state() == RoleState::idle && memory_.is_demoted() &&
+  if (!context_.config.is_remembered || snapshot == nullptr || !history_.is_current()) return;
+  const bool is_demoted = role_.state() == RoleState::idle && history_.is_demoted() &&
                           role_.reason() != Reason::demotion_fails;
   // The promises to a leader without a key would run out while it waited behind a restored key.
   if (is_demoted || leads_without_key()) {
     session_.end_sessions_of_predecessors(now, *snapshot, failsafe_.run());
   }
   if (now < place_.may_enter_at() &&
-      has_everybody_reported(*snapshot, memory_.view(), memory_.records())) {
+      has_everybody_reported(*snapshot, history_.view(), history_.records())) {
     place_.end_requeue_delay();
   }
 }
 
 void CandidateMachine::follow_or_detach(Instant now, const Snapshot& snapshot) {
   const CandidateConfig& config = context_.config;
-  const Memory& view = memory_.view();
+  const History& view = history_.view();
   const Place* leader = role_.leader_to_follow(snapshot, view, place_.key());
   role_.follow(leader != nullptr && position_.record_upstream(snapshot, *leader) ? leader
                                                                                  : nullptr);
@@ -152,7 +152,7 @@ void CandidateMachine::follow_or_detach(Instant now, const Snapshot& snapshot) {
   if (config.copies == 0 || view.vacant_after() == 0 || view.pause || leader != nullptr) return;
   if (role_.state() != RoleState::idle || role_.reason() == Reason::demotion_fails) return;
   const bool is_handed_over = snapshot.given && snapshot.given->has_caught_up;
-  const bool awaits_demotion = memory_.owes_demotion() && config.service.cleans_up;
+  const bool awaits_demotion = history_.owes_demotion() && config.service.cleans_up;
   if (is_handed_over || awaits_demotion || position_.entry().follower.is_detached) return;
   // Keep replicating while failsafe mode might let the last leader go on leading without its key.
   if (failsafe_.clearance(now).kind != Clearance::Kind::clear) return;
@@ -162,11 +162,11 @@ void CandidateMachine::follow_or_detach(Instant now, const Snapshot& snapshot) {
 void CandidateMachine::write_to_store(Instant now) {
   const Entry own = entry();
   // A refused candidate leaves its record alone, which may be the evidence for the next refusal.
-  const bool is_recorded = context_.config.is_remembered && memory_.has_read() && !lacks_flag_;
+  const bool is_recorded = context_.config.is_remembered && history_.has_read() && !lacks_flag_;
   session_.publish(now, own, is_recorded, published_role(), place_.key_in_queue());
-  memory_.note_unreplicated_writes(own.alone.has_unreplicated_writes, session_.is_written());
-  copies_.send_order(now, session_.is_written() && !memory_.owes_new_serial());
-  memory_.write_if_due(now);
+  history_.note_unreplicated_writes(own.alone.has_unreplicated_writes, session_.is_written());
+  copies_.send_order(now, session_.is_written() && !history_.owes_new_serial());
+  history_.write_if_due(now);
   role_.finish_withdrawal(now, session_.is_withdrawn());
   place_.answer_request(now);
   place_.step_down_if_due(now);
@@ -187,7 +187,7 @@ void CandidateMachine::finish_if_due(Moment moment) {
 }
 
 void CandidateMachine::update_from_snapshot(Moment moment) {
-  memory_.update(moment);
+  history_.update(moment);
   failsafe_.advance(moment);
   if (const Snapshot* snapshot = context_.reader.snapshot()) {
     if (context_.config.heir && !context_.ending) inherit_limits(*snapshot, *context_.config.heir);
@@ -207,9 +207,9 @@ void CandidateMachine::update_from_snapshot(Moment moment) {
 }
 
 void CandidateMachine::inherit_limits(const Snapshot& snapshot, Heir heir) {
-  const Term* last = memory_.view().last_promoted();
-  const auto record = memory_.records().find(last != nullptr ? last->candidate : "");
-  const Entry* leader = record != memory_.records().end() ? &record->second : nullptr;
+  const Term* last = history_.view().last_promoted();
+  const auto record = history_.records().find(last != nullptr ? last->candidate : "");
+  const Entry* leader = record != history_.records().end() ? &record->second : nullptr;
   const Result<const Entry*> source = source_of_limits(snapshot, leader, position_.entry(), heir);
   lacks_flag_ = !source;
   if (!source) return context_.end(source.error());
@@ -240,17 +240,17 @@ void CandidateMachine::log_differences() {
 }
 
 Verdict CandidateMachine::verdict(Instant now) const {
-  const Snapshot* snapshot = memory_.is_current() ? context_.reader.snapshot() : nullptr;
+  const Snapshot* snapshot = history_.is_current() ? context_.reader.snapshot() : nullptr;
   Entry own = with_copies_in_force(place_.resumes() ? nullptr : snapshot, position_.entry());
   own.key = session_.entry_key();
   return decide(
       {.snapshot = snapshot,
-       .memory = memory_.view(),
-       .records = memory_.records(),
+       .history = history_.view(),
+       .records = history_.records(),
        .own = own,
        .stage = place_.stage(),
        .queue_key = place_.key_in_queue(),
-       .own_term = memory_.own_term(),
+       .own_term = history_.own_term(),
        .is_kept_by_pause = !pause_.kept_key().empty(),
        .is_asked_to_pass = place_.is_asked_to_pass(),
        .is_behind = place_.resumes() ? position_.is_behind() : position_.lag().was_read_behind(),
@@ -310,7 +310,7 @@ void CandidateMachine::log_long_vacancy(Instant now, const Verdict& verdict) {
 // If the history of terms is stored, a new session must read it before the candidate campaigns.
 bool CandidateMachine::may_campaign() const {
   return is_active() &&
-         (place_.resumes() || !context_.config.is_remembered || memory_.is_current());
+         (place_.resumes() || !context_.config.is_remembered || history_.is_current());
 }
 
 Entry CandidateMachine::entry() const {
@@ -338,11 +338,11 @@ Entry CandidateMachine::entry() const {
 
 // A failed demotion holds the other candidates back for as long as the record has that reason.
 void CandidateMachine::add_failed_demotion(Entry& entry) const {
-  const auto record = memory_.records().find(context_.candidate);
+  const auto record = history_.records().find(context_.candidate);
   if (!context_.config.service.cleans_up) {
     // No later process would finish the demotion, so the record must not outlast this one.
     if (context_.ending && entry.reason == Reason::demotion_fails) entry.set_reason(Reason::ending);
-  } else if (memory_.owes_demotion() && record != memory_.records().end()) {
+  } else if (history_.owes_demotion() && record != history_.records().end()) {
     // This process has taken the demotion over, and must not erase what the earlier one has stored.
     if (record->second.reason == Reason::demotion_fails) entry.set_reason(Reason::demotion_fails);
     if (entry.reason == Reason::demotion_fails && entry.notes.copies == 0)
@@ -398,23 +398,24 @@ void CandidateMachine::note_stop() {
   if (role_.state() < RoleState::withdrawing || role_.is_cleaning_up()) return;
   const Snapshot* snapshot = context_.reader.snapshot();
   const Signal* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
-  memory_.on_stopping(
+  history_.on_stopping(
       term_end_of(role_.stop_reason(), request != nullptr && !request->by_operator));
 }
 
 // Delays the exit until the demotion is stored, so that the next process does not demote again.
 bool CandidateMachine::may_finish(Moment moment) {
   const CandidateConfig& config = context_.config;
-  if (memory_.own_term() == 0 || !moment.session_valid() || !pause_.kept_key().empty()) return true;
+  if (history_.own_term() == 0 || !moment.session_valid() || !pause_.kept_key().empty())
+    return true;
   const bool owes_position = config.rank_changes &&
-                             memory_.view().vacant_after() == memory_.own_term() &&
+                             history_.view().vacant_after() == history_.own_term() &&
                              (position_.queries().is_outdated() || !session_.is_written() ||
-                              !has_fresh_position(memory_.view(), position_.entry()));
-  if (!memory_.has_unrecorded_demotion() && !owes_position) return true;
+                              !has_fresh_position(history_.view(), position_.entry()));
+  if (!history_.has_unrecorded_demotion() && !owes_position) return true;
   if (!finishing_since_) finishing_since_ = moment.now;
-  const Duration patience =
+  const Duration timeout =
       owes_position && config.max_lag ? kFinalReadingTimeout : kRecordingTimeout;
-  return context_.is_due_else_wake(moment.now, finishing_since_.value() + patience);
+  return context_.is_due_else_wake(moment.now, finishing_since_.value() + timeout);
 }
 
 void CandidateMachine::end_at_deadline(Instant now) {
@@ -439,11 +440,11 @@ std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   if (place_.is_broken()) return StopReason::lost;
   // After the store is wiped, we can be elected before the election's history is written back. Step
   // down if that history shows that an operator had paused failover while another candidate led.
-  const Term* paused = memory_.view().awaited_term();
-  if (context_.config.is_remembered && paused != nullptr && paused->id != memory_.own_term()) {
+  const Term* paused = history_.view().awaited_term();
+  if (context_.config.is_remembered && paused != nullptr && paused->id != history_.own_term()) {
     return StopReason::lost;
   }
-  const Term* own = memory_.view().find(memory_.own_term());
+  const Term* own = history_.view().find(history_.own_term());
   if (own != nullptr && own->is_disputed) return StopReason::lost;
   if (context_.is_out_of_time(failsafe_.with_promises(moment))) return StopReason::out_of_time;
   if (!role_.is_healthy()) return StopReason::unhealthy;
@@ -471,10 +472,10 @@ SnapshotReader::Interest CandidateMachine::interest() const {
   const bool steps_down = is_drained_ || place_.seeks_relief();
   if (steps_down && config.stays() && place_.has_turn()) return Interest::entries;
   if (config.is_remembered && config.rank_changes && is_vacant_) return Interest::entries;
-  if (config.follows() || config.is_remembered || memory_.view().pause) return Interest::queue;
+  if (config.follows() || config.is_remembered || history_.view().pause) return Interest::queue;
   // Read the election once, so that a mistyped command says at once why it does not campaign. Wait
   // until our status is written, which shows that we have the rights to the election's keys.
-  if (config.has_no_service && !memory_.has_read() && session_.is_written())
+  if (config.has_no_service && !history_.has_read() && session_.is_written())
     return Interest::signals;
   return place_.has_turn() && !session_.is_foreign() ? Interest::signals : Interest::none;
 }
@@ -489,7 +490,7 @@ PublishedRole CandidateMachine::published_role() const {
   }
   // A restarted follower cannot run its --on-follower hook while failover is paused. List it in the
   // registry anyway if its previous process had followed the current leader.
-  const Memory& view = memory_.view();
+  const History& view = history_.view();
   const bool has_followed_before = context_.config.is_remembered && view.paused_term() != nullptr &&
                                    pause_.kept_key().empty() &&
                                    has_followed_last_term(view, position_.entry());
@@ -539,12 +540,12 @@ void CandidateMachine::on_report(Moment moment, Report report, Fence followed) {
   if ((ran_hook && !role_.runs_hook()) || report == Report::demoted)
     position_.queries().on_hook_ended();
   if (report == Report::promoted && is_of_term) {
-    memory_.on_promoted();
+    history_.on_promoted();
     position_.on_promoted();
     copies_.on_promoted();
   }
   if (report == Report::promoted) place_.on_promoted();
-  if (report == Report::demoted) memory_.on_demoted();
+  if (report == Report::demoted) history_.on_demoted();
   if (report == Report::demotion_failed && is_of_term) place_.on_demotion_failed();
   if (report == Report::demoted && is_of_term) {
     place_.on_demoted(moment.now, /*had_failed=*/before == RoleState::demotion_failed);
@@ -566,7 +567,7 @@ void CandidateMachine::on_opened(Moment moment, const Result<Link>& link) {
   session_.on_opened(moment.now, link);
   if (link) {
     place_.on_session_opened(moment.now);
-    memory_.on_session_changed();
+    history_.on_session_changed();
     position_.on_session_opened();
     vacant_since_.reset();
   }
@@ -576,7 +577,7 @@ void CandidateMachine::on_opened(Moment moment, const Result<Link>& link) {
 void CandidateMachine::on_session_lost(Moment moment, const Error& reason) {
   session_.on_lost(moment.now, reason);
   place_.on_session_lost();
-  memory_.on_session_changed();
+  history_.on_session_changed();
   advance(moment);
 }
 
@@ -601,8 +602,8 @@ void CandidateMachine::on_left(Moment moment, const Result<void>& left) {
 }
 
 void CandidateMachine::on_get(Moment moment, std::uint64_t request,
-                              const Result<GetResult>& answer) {
-  if (const Result<void> read = context_.reader.on_get(moment.now, request, answer); !read) {
+                              const Result<GetResult>& response) {
+  if (const Result<void> read = context_.reader.on_get(moment.now, request, response); !read) {
     context_.on_refused(read.error());
     place_.on_read_refused(moment.now);
   }
@@ -611,17 +612,17 @@ void CandidateMachine::on_get(Moment moment, std::uint64_t request,
 }
 
 void CandidateMachine::on_txn(Moment moment, std::uint64_t request,
-                              const Result<TxnResult>& answer) {
+                              const Result<TxnResult>& response) {
   // Each part ignores the answers to the other parts' requests.
-  session_.on_txn(moment.now, request, answer);
-  place_.on_txn(moment.now, request, answer);
-  memory_.on_txn(moment.now, request, answer);
-  pause_.on_txn(moment.now, request, answer);
+  session_.on_txn(moment.now, request, response);
+  place_.on_txn(moment.now, request, response);
+  history_.on_txn(moment.now, request, response);
+  pause_.on_txn(moment.now, request, response);
   advance(moment);
 }
 
-void CandidateMachine::on_grant(Moment moment, const Result<Grant>& answer) {
-  pause_.on_grant(moment.now, answer);
+void CandidateMachine::on_grant(Moment moment, const Result<Grant>& response) {
+  pause_.on_grant(moment.now, response);
   advance(moment);
 }
 

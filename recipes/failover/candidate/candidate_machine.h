@@ -6,7 +6,7 @@
 
 #include "conclave/failover/candidate/candidate_context.h"
 #include "conclave/failover/candidate/candidate_copies.h"
-#include "conclave/failover/candidate/candidate_memory.h"
+#include "conclave/failover/candidate/candidate_history.h"
 #include "conclave/failover/candidate/candidate_pause.h"
 #include "conclave/failover/candidate/candidate_place.h"
 #include "conclave/failover/candidate/candidate_position.h"
@@ -50,10 +50,10 @@ class CandidateMachine {
   void on_turn_broken(Moment moment);
   void on_left(Moment moment, const Result<void>& left);
 
-  void on_get(Moment moment, std::uint64_t request, const Result<GetResult>& answer);
-  void on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_get(Moment moment, std::uint64_t request, const Result<GetResult>& response);
+  void on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& response);
   void on_watch(Moment moment, machine::WatchId watch, const WatchNotice& notice);
-  void on_grant(Moment moment, const Result<Grant>& answer);
+  void on_grant(Moment moment, const Result<Grant>& response);
   void on_datagram(Moment moment, std::string_view bytes);
   // A failed revocation needs no handling, because the lease expires anyway.
   void on_revoke(Moment, const Result<void>&) {}
@@ -101,12 +101,12 @@ class CandidateMachine {
   CandidateContext context_;
   CandidateSession session_{context_};
   CandidateRole role_{context_};
-  CandidateMemory memory_{context_};
-  CandidatePosition position_{context_, memory_, role_};
-  CandidatePlace place_{context_, session_, memory_, position_, role_};
-  CandidatePause pause_{context_, session_, memory_, position_, role_, place_};
-  CandidateFailsafe failsafe_{context_, memory_, role_, place_};
-  CandidateCopies copies_{context_, memory_, position_, role_};
+  CandidateHistory history_{context_};
+  CandidatePosition position_{context_, history_, role_};
+  CandidatePlace place_{context_, session_, history_, position_, role_};
+  CandidatePause pause_{context_, session_, history_, position_, role_, place_};
+  CandidateFailsafe failsafe_{context_, history_, role_, place_};
+  CandidateCopies copies_{context_, history_, position_, role_};
   // Why this candidate must stay out of the queue, as of the latest snapshot. It is not updated
   // while the service itself cannot lead, for example because it is unhealthy.
   std::optional<Verdict> objection_;

@@ -22,11 +22,11 @@ constexpr Duration kGuardInterval = std::chrono::milliseconds(100);
 }  // namespace
 
 std::string CandidatePause::kept_key() const {
-  const Memory& view = memory_.view();
+  const History& view = history_.view();
   const Term* term = view.paused_term();
   // The term is not ours if its leader runs on another host and only shares our candidate id.
   const bool is_own =
-      term != nullptr && term->id == memory_.own_term() && term->id != disowned_term_;
+      term != nullptr && term->id == history_.own_term() && term->id != disowned_term_;
   return view.pause && is_own ? view.pause->key : "";
 }
 
@@ -39,7 +39,7 @@ void CandidatePause::update_guard(session::Moment moment, bool needs_guard) {
   if (!needs_guard && !role_.has_guard_order()) return;
   if (!needs_guard && !take_back_) return role_.pause();
   context_.wake_at(moment.now + kGuardInterval);
-  const Term* term = memory_.view().find(memory_.own_term());
+  const Term* term = history_.view().find(history_.own_term());
   if (term == nullptr || !moment.session_valid()) return;
   role_.guard(kept_key(), term->fence, moment.valid_until);
 }
@@ -64,7 +64,7 @@ CandidatePause::Phase CandidatePause::phase(const Snapshot& snapshot, const Paus
   if (is_lost) return Phase::key_lost;
   if (pause.resuming) return Phase::resuming;
   const Place* other = pause.lease == 0 ? snapshot.acting_leader() : nullptr;
-  const Term* term = other != nullptr ? memory_.view().find(other->term()) : nullptr;
+  const Term* term = other != nullptr ? history_.view().find(other->term()) : nullptr;
   const bool is_foreign = term != nullptr && term->candidate.empty() && !term->has_ended();
   return is_foreign ? Phase::displaced : Phase::kept;
 }
@@ -73,14 +73,14 @@ bool CandidatePause::advance_pause(session::Moment moment, bool is_active) {
   const Instant now = moment.now;
   // Our transaction for --resume might have moved the leader's key to this session's lease, which
   // can expire. So if the service can no longer continue as the leader, demote it at once.
-  if (take_back_ && memory_.owes_demotion()) {
+  if (take_back_ && history_.owes_demotion()) {
     const bool is_in_time =
         session_.link().lease == take_back_->lease && !context_.is_out_of_time(moment);
     if (!is_in_time || !is_active || !role_.may_lead() || position_.is_behind()) clean_up();
   }
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (snapshot == nullptr || !memory_.is_current()) return false;
-  const std::optional<Pause> pause = memory_.view().pause;
+  if (snapshot == nullptr || !history_.is_current()) return false;
+  const std::optional<Pause> pause = history_.view().pause;
   if (std::exchange(was_paused_, pause.has_value()) != pause.has_value()) {
     context_.actions.emplace_back(
         Remark{pause ? "the election is paused" : "the election is resumed"});
@@ -96,7 +96,7 @@ bool CandidatePause::advance_pause(session::Moment moment, bool is_active) {
   const Phase present = phase(*snapshot, *pause, is_active);
   // The ten-year lease kept the leader's keys while failover was paused. If that leader's term has
   // ended, revoke the lease, so that the registry stops listing it.
-  if (present >= Phase::kept && memory_.view().paused_term()->has_ended()) revoke_long_lease(now);
+  if (present >= Phase::kept && history_.view().paused_term()->has_ended()) revoke_long_lease(now);
   switch (present) {
     case Phase::bystander:
     case Phase::kept:
@@ -107,7 +107,7 @@ bool CandidatePause::advance_pause(session::Moment moment, bool is_active) {
     case Phase::confirmed:
       role_.pause();
       place_.on_paused();
-      memory_.on_paused();
+      history_.on_paused();
       take_back_.reset();
       break;
     case Phase::key_lost:
@@ -125,7 +125,7 @@ bool CandidatePause::advance_pause(session::Moment moment, bool is_active) {
 // Stops waiting for our transaction that resumes failover, once it can no longer succeed. That is
 // the case when the key with the election's history has changed since we sent the transaction.
 void CandidatePause::forget_failed_take_back(const Snapshot& snapshot) {
-  if (take_back_ && snapshot.memory_revision != take_back_->memory_revision) take_back_.reset();
+  if (take_back_ && snapshot.history_revision != take_back_->history_revision) take_back_.reset();
 }
 
 // Demotes the service that stayed promoted while failover was paused, because another client has
@@ -180,16 +180,16 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
   if (pause.spares_restore && position_.is_restored()) return false;
   if (!takes_back) {
     const bool may_be_restored = position_.has_own_history() && !is_read;
-    const Duration patience = (role_.is_unhealthy() || lacks_data) && !may_be_restored
-                                  ? std::min(kRecoveryTime, config.ttl)
-                                  : config.ttl;
-    if (may_recover && !context_.is_due_else_wake(now, resuming_since_.value() + patience))
+    const Duration timeout = (role_.is_unhealthy() || lacks_data) && !may_be_restored
+                                 ? std::min(kRecoveryTime, config.ttl)
+                                 : config.ttl;
+    if (may_recover && !context_.is_due_else_wake(now, resuming_since_.value() + timeout))
       return false;
     clean_up();
     if (!role_.has_stopped()) return false;
   }
   const bool needs_guard = takes_back && config.service.has_guardian && config.service.cleans_up &&
-                           memory_.owes_demotion() && role_.state() == CandidateRole::State::idle;
+                           history_.owes_demotion() && role_.state() == CandidateRole::State::idle;
   if ((needs_guard && !role_.is_guarded()) || !may_send(now)) return needs_guard;
   Txn txn = replacing(snapshot, std::nullopt);
   if (has_key) txn.success.emplace_back(Delete{.key = context_.keys.ready});
@@ -197,7 +197,7 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
   txn.success.emplace_back(Delete{.key = context_.keys.request});
   if (takes_back) {
     take_back_ = TakeBack{.lease = session_.link().lease,
-                          .memory_revision = snapshot.memory_revision,
+                          .history_revision = snapshot.history_revision,
                           .key = pause.key};
     txn.compares.push_back(created_at(pause.key, snapshot.queue.front().kv.create_revision));
     add_leaders_keys(txn, pause.key, session_.link().lease);
@@ -213,7 +213,7 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
 bool CandidatePause::take_back(const Snapshot& snapshot) {
   if (!take_back_ || snapshot.queue.empty()) return false;
   const Place& head = snapshot.queue.front();
-  if (head.term() != memory_.own_term() || head.kv.lease != take_back_->lease ||
+  if (head.term() != history_.own_term() || head.kv.lease != take_back_->lease ||
       take_back_->lease != session_.link().lease || !session_.may_enqueue()) {
     return false;
   }
@@ -225,10 +225,10 @@ bool CandidatePause::take_back(const Snapshot& snapshot) {
 
 void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
   revoke_long_lease(now);
-  if (!memory_.owes_demotion()) return;
+  if (!history_.owes_demotion()) return;
   const Place* head = snapshot.head();
   const bool is_of_candidate =
-      head != nullptr && (head->term() == memory_.own_term() ||
+      head != nullptr && (head->term() == history_.own_term() ||
                           (head->entry && head->entry->candidate == context_.candidate));
   if (is_of_candidate && head->kv.lease != session_.link().lease &&
       !(take_back_ && head->kv.lease == take_back_->lease)) {
@@ -240,10 +240,10 @@ void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
   // The candidate may have been started twice. If the other process is alive and has stepped down,
   // leave the demotion to that process, unless demoting the service twice is known to be harmless.
   const bool lives = snapshot.entry_at(other_entry_) != nullptr;
-  const Term* last = memory_.view().last_of(context_.candidate);
+  const Term* last = history_.view().last_of(context_.candidate);
   if (lives && last != nullptr && last->why_ended() != TermEnd::lost &&
       !context_.config.service.insists_on_clean_up) {
-    return memory_.waive_demotion();
+    return history_.waive_demotion();
   }
   clean_up();
 }
@@ -251,7 +251,7 @@ void CandidatePause::after_pause(Instant now, const Snapshot& snapshot) {
 // Another process with our candidate id leads. If it is not running on this host, demote the local
 // service. Check only once per term: if that process dies later, its watchdog demotes the service.
 void CandidatePause::clean_up_if_absent(const Entry& holder) {
-  const TermId term = memory_.own_term();
+  const TermId term = history_.own_term();
   if (std::exchange(examined_term_, term) == term) return;
   const CandidateConfig& config = context_.config;
   const std::int64_t pid = holder.process.pid;
@@ -269,17 +269,17 @@ void CandidatePause::revoke_long_lease(Instant now) {
 }
 
 void CandidatePause::clean_up() {
-  if (!memory_.owes_demotion() || role_.state() != CandidateRole::State::idle) return;
-  const Term* term = memory_.view().find(memory_.own_term());
+  if (!history_.owes_demotion() || role_.state() != CandidateRole::State::idle) return;
+  const Term* term = history_.view().find(history_.own_term());
   if (context_.config.service.cleans_up) role_.clean_up(term != nullptr ? term->fence : Fence{});
 }
 
 Txn CandidatePause::replacing(const Snapshot& snapshot, std::optional<Pause> pause) const {
-  Memory memory = memory_.view();
-  memory.pause = std::move(pause);
+  History history = history_.view();
+  history.pause = std::move(pause);
   Txn txn;
-  txn.compares = {modified_at(context_.keys.memory, snapshot.memory_revision)};
-  txn.success.emplace_back(memory.put(context_.keys.memory));
+  txn.compares = {modified_at(context_.keys.history, snapshot.history_revision)};
+  txn.success.emplace_back(history.put(context_.keys.history));
   return txn;
 }
 
@@ -296,14 +296,14 @@ void CandidatePause::add_leaders_keys(Txn& txn, const std::string& key, LeaseId 
 }
 
 bool CandidatePause::may_send(Instant now) {
-  return request_ == 0 && grant_ != LongLease::requested && memory_.is_stored() &&
+  return request_ == 0 && grant_ != LongLease::requested && history_.is_stored() &&
          context_.is_due_else_wake(now, send_at_);
 }
 
-void CandidatePause::on_grant(Instant now, const Result<Grant>& answer) {
-  const bool is_granted = answer || machine::is_lease_taken(answer.error());
+void CandidatePause::on_grant(Instant now, const Result<Grant>& response) {
+  const bool is_granted = response || machine::is_lease_taken(response.error());
   grant_ = is_granted ? LongLease::granted : LongLease::unknown;
-  if (!is_granted) back_off(now, answer.error());
+  if (!is_granted) back_off(now, response.error());
 }
 
 void CandidatePause::back_off(Instant now, const Error& error) {
@@ -312,16 +312,16 @@ void CandidatePause::back_off(Instant now, const Error& error) {
 }
 
 // The election is read again after any outcome, and the new snapshot decides the next step.
-void CandidatePause::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
+void CandidatePause::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response) {
   if (request != request_) return;
   request_ = 0;
-  answer ? backoff_.reset() : back_off(now, answer.error());
+  response ? backoff_.reset() : back_off(now, response.error());
   context_.reader.refresh(now);
 }
 
 void CandidatePause::check_invariants() const {
   const ServiceConfig& service = context_.config.service;
-  const bool is_exposed = take_back_ && memory_.owes_demotion() && service.has_guardian &&
+  const bool is_exposed = take_back_ && history_.owes_demotion() && service.has_guardian &&
                           service.cleans_up && role_.state() == CandidateRole::State::idle;
   CONCLAVE_CHECK(!is_exposed || role_.has_guard_order(),
                  "the watchdog has a deadline before the key leaves the pause's lease");

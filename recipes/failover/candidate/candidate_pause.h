@@ -6,7 +6,7 @@
 
 #include "conclave/base/backoff.h"
 #include "conclave/failover/candidate/candidate_context.h"
-#include "conclave/failover/candidate/candidate_memory.h"
+#include "conclave/failover/candidate/candidate_history.h"
 #include "conclave/failover/candidate/candidate_place.h"
 #include "conclave/failover/candidate/candidate_position.h"
 #include "conclave/failover/candidate/candidate_role.h"
@@ -29,19 +29,19 @@ namespace conclave::election {
 // demotion only once its key is gone.
 class CandidatePause {
  public:
-  CandidatePause(CandidateContext& context, CandidateSession& session, CandidateMemory& memory,
+  CandidatePause(CandidateContext& context, CandidateSession& session, CandidateHistory& history,
                  const CandidatePosition& position, CandidateRole& role, CandidatePlace& place)
       : context_(context),
         session_(session),
-        memory_(memory),
+        history_(history),
         position_(position),
         role_(role),
         place_(place) {}
 
   // `is_active` is false if the candidate is exiting or must close its session.
   void advance(session::Moment moment, bool is_active);
-  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
-  void on_grant(Instant now, const Result<Grant>& answer);
+  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response);
+  void on_grant(Instant now, const Result<Grant>& response);
 
   // While the key of a promoted service may be on a lease that can expire, the watchdog is armed.
   void check_invariants() const;
@@ -68,8 +68,9 @@ class CandidatePause {
   // A transaction, possibly already applied, that moves the leader's key back to a session's lease.
   struct TakeBack {
     LeaseId lease = 0;
-    std::int64_t memory_revision = 0;  // the transaction fails unless the history has this revision
-    bool has_entered = false;          // we have resumed watching the leader's queue key
+    std::int64_t history_revision =
+        0;                     // the transaction fails unless the history has this revision
+    bool has_entered = false;  // we have resumed watching the leader's queue key
     std::string key{};
   };
 
@@ -95,7 +96,7 @@ class CandidatePause {
 
   CandidateContext& context_;
   CandidateSession& session_;
-  CandidateMemory& memory_;
+  CandidateHistory& history_;
   const CandidatePosition& position_;
   CandidateRole& role_;
   CandidatePlace& place_;

@@ -36,7 +36,7 @@ bool CandidatePlace::is_asked() const {
   const Snapshot* snapshot = snapshot_as_head();
   const Signal* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
   return request != nullptr && snapshot->request_revision != cancelled_.revision &&
-         !memory_.view().pause && request->to != key_ && snapshot->find(request->to) != nullptr &&
+         !history_.view().pause && request->to != key_ && snapshot->find(request->to) != nullptr &&
          obstacle_before(*snapshot, request->to) == nullptr;
 }
 
@@ -62,8 +62,8 @@ bool CandidatePlace::advance(session::Moment moment, const Verdict& verdict, boo
   }
   if (is_recording_ && state_ != State::deciding) {
     is_recording_ = false;
-    memory_.on_stopping(TermEnd::withdrawn);
-    memory_.on_demoted();
+    history_.on_stopping(TermEnd::withdrawn);
+    history_.on_demoted();
   }
   // Keep our queue key until the service is demoted, so that no other candidate leads meanwhile.
   const bool must_leave = !is_eligible && role_.has_stopped() && !keeps_place_for_now(verdict);
@@ -237,7 +237,7 @@ bool CandidatePlace::use_turn(session::Moment moment, const Verdict& verdict) {
   // Leave the queue if our key is not first. Also leave if a later term has appeared in the history
   // while we were storing our own term, because we were elected without knowing of the later term.
   if (snapshot == nullptr ||
-      (is_recording_ && memory_.view().terms.back().id != memory_.own_term())) {
+      (is_recording_ && history_.view().terms.back().id != history_.own_term())) {
     leave();
     return false;
   }
@@ -268,11 +268,11 @@ bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
   // In failsafe mode, a leader can be re-elected while a promotion is still running. Wait for it.
   if (leads_without_key_ && role_.state() != CandidateRole::State::leading) return false;
   const bool was_keyless = std::exchange(leads_without_key_, false);
-  if (was_keyless) memory_.on_re_elected();
-  memory_.begin_term(moment, key_, fence_, context_.config.max_lag ? position_.position() : Rank(),
-                     given.force);
+  if (was_keyless) history_.on_re_elected();
+  history_.begin_term(moment, key_, fence_, context_.config.max_lag ? position_.position() : Rank(),
+                      given.force);
   // With max_lag, store the term before the promotion, because the next election depends on it.
-  is_recording_ = !resumes && !was_keyless && context_.config.max_lag && !memory_.is_stored();
+  is_recording_ = !resumes && !was_keyless && context_.config.max_lag && !history_.is_stored();
   if (is_recording_) return false;
   if (std::exchange(ends_unless_resumed_, false) || resumes) last_term_.reset();
   if (was_keyless) {
@@ -315,7 +315,8 @@ void CandidatePlace::catch_up(Instant now) {
   if (snapshot == nullptr) return leave();
   if (is_asked()) {
     const std::optional<Entry>& successor = snapshot->find(snapshot->pending_request()->to)->entry;
-    if (!needs_catch_up() || has_caught_up(memory_.view(), successor, position_.final_position())) {
+    if (!needs_catch_up() ||
+        has_caught_up(history_.view(), successor, position_.final_position())) {
       state_ = State::handing_over;
       caught_up_request_ = snapshot->request_revision;
       give_by_ = context_.ending ? now + kGivingTimeout : Instant::max();
@@ -341,7 +342,7 @@ void CandidatePlace::give(Instant now) {
   const Signal* request = is_asked() ? snapshot->pending_request() : nullptr;
   const Place* successor = request != nullptr ? snapshot->find(request->to)
                            : state_ == State::passing
-                               ? better_in_queue(*snapshot, memory_.view(), position_.entry())
+                               ? better_in_queue(*snapshot, history_.view(), position_.entry())
                                : nullptr;
   const bool is_unchecked = state_ == State::handing_over && needs_catch_up() &&
                             snapshot->request_revision != caught_up_request_;
@@ -439,10 +440,10 @@ void CandidatePlace::answer_request(Instant now) {
   if (request == nullptr || is_store_full_) {
     txn.success.emplace_back(Delete{.key = key});
   } else {
-    Signal answer = *request;
-    answer.set_outcome(is_cancelled ? cancelled_.outcome : RequestOutcome::refused);
-    if (is_cancelled) answer.refusal = cancelled_.refusal;
-    txn.success.emplace_back(Put{.key = key, .value = answer.encode()});
+    Signal response = *request;
+    response.set_outcome(is_cancelled ? cancelled_.outcome : RequestOutcome::refused);
+    if (is_cancelled) response.refusal = cancelled_.refusal;
+    txn.success.emplace_back(Put{.key = key, .value = response.encode()});
   }
   request_ = context_.send(now, std::move(txn));
 }
@@ -452,7 +453,7 @@ void CandidatePlace::step_down_if_due(Instant now) {
   if (snapshot == nullptr || state_ != State::holding ||
       role_.state() != CandidateRole::State::leading)
     return;
-  const DrainVerdict verdict = decide_drain(*snapshot, memory_.view());
+  const DrainVerdict verdict = decide_drain(*snapshot, history_.view());
   const bool is_drained = verdict.kind != DrainVerdict::Kind::none;
   const Place* successor = verdict.successor;
   // The rule for a last resort reads the stored entry, which may lag behind the service's report.
@@ -460,7 +461,7 @@ void CandidatePlace::step_down_if_due(Instant now) {
   const bool are_copies_stored = !role_.notes().awaits_copies && stored != nullptr &&
                                  stored->notes.copies == role_.notes().copies;
   if (!is_drained && seeks_relief() && are_copies_stored) {
-    successor = relief_for_last_resort(*snapshot, memory_.view());
+    successor = relief_for_last_resort(*snapshot, history_.view());
   }
   if (successor == nullptr || !may_send(now)) return;
   Signal request;
@@ -468,7 +469,7 @@ void CandidatePlace::step_down_if_due(Instant now) {
   Txn txn = request_txn(context_.keys, *snapshot, *successor, request);
   // Fail if, since the snapshot, failover has been paused or a rollout has begun to take the
   // successor's host out of service.
-  txn.compares.push_back(modified_at(context_.keys.memory, snapshot->memory_revision));
+  txn.compares.push_back(modified_at(context_.keys.history, snapshot->history_revision));
   txn.compares.push_back(absent(context_.keys.drain(successor->entry.value())));
   request_ = context_.send(now, std::move(txn));
 }
@@ -476,7 +477,7 @@ void CandidatePlace::step_down_if_due(Instant now) {
 void CandidatePlace::preempt(Instant now, Preemption& preemption) {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (!context_.config.preempts || snapshot == nullptr) return;
-  const Memory& view = memory_.view();
+  const History& view = history_.view();
   // To decide whether we outrank the leader, use our published priority, not our local value.
   const Place* own = snapshot->find(key_);
   const bool waits = state_ == State::waiting && !view.pause && own != nullptr && own->entry;
@@ -489,18 +490,18 @@ void CandidatePlace::preempt(Instant now, Preemption& preemption) {
 }
 
 // The election is read again after any outcome, and the new snapshot decides the next step.
-void CandidatePlace::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
+void CandidatePlace::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response) {
   if (request != request_) return;
   request_ = 0;
   const bool was_full =
-      std::exchange(is_store_full_, !answer && machine::is_store_full(answer.error()));
-  if (answer) {
+      std::exchange(is_store_full_, !response && machine::is_store_full(response.error()));
+  if (response) {
     backoff_.reset();
   } else {
     if (was_full || !is_store_full_)
-      send_at_ = now + lasting_refusal_.pause(now, answer.error(), backoff_.next());
-    if (!machine::is_transient(answer.error().code)) {
-      context_.warn(answer.error());
+      send_at_ = now + lasting_refusal_.pause(now, response.error(), backoff_.next());
+    if (!machine::is_transient(response.error().code)) {
+      context_.warn(response.error());
       // If the store refuses the hand-over, leave the queue, so that the next candidate can lead.
       if (is_giving() && !is_store_full_) leave();
     }

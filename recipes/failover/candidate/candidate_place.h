@@ -7,7 +7,7 @@
 
 #include "conclave/base/backoff.h"
 #include "conclave/failover/candidate/candidate_context.h"
-#include "conclave/failover/candidate/candidate_memory.h"
+#include "conclave/failover/candidate/candidate_history.h"
 #include "conclave/failover/candidate/candidate_position.h"
 #include "conclave/failover/candidate/candidate_role.h"
 #include "conclave/failover/candidate/candidate_session.h"
@@ -38,9 +38,9 @@ class CandidatePlace {
     leaving,
   };
 
-  CandidatePlace(CandidateContext& context, CandidateSession& session, CandidateMemory& memory,
+  CandidatePlace(CandidateContext& context, CandidateSession& session, CandidateHistory& history,
                  const CandidatePosition& position, const CandidateRole& role)
-      : context_(context), session_(session), memory_(memory), position_(position), role_(role) {}
+      : context_(context), session_(session), history_(history), position_(position), role_(role) {}
 
   // Takes the next step, and returns true if the service should be promoted now. Without
   // `may_campaign`, the candidate leaves the queue whatever the verdict is.
@@ -74,7 +74,7 @@ class CandidatePlace {
   // An operator has broken our turn. Our key holds the next candidate back until we delete it.
   void on_turn_broken();
   void on_left(const Result<void>& left);
-  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response);
   void on_read_refused(Instant now);
   void on_demotion_failed();
   // `had_failed` is true if an earlier attempt at this demotion failed.
@@ -131,7 +131,7 @@ class CandidatePlace {
 
   CandidateContext& context_;
   CandidateSession& session_;
-  CandidateMemory& memory_;
+  CandidateHistory& history_;
   const CandidatePosition& position_;
   const CandidateRole& role_;
 

@@ -12,9 +12,9 @@
 
 namespace conclave::election {
 
-CandidatePosition::CandidatePosition(CandidateContext& context, const CandidateMemory& memory,
+CandidatePosition::CandidatePosition(CandidateContext& context, const CandidateHistory& history,
                                      const CandidateRole& role)
-    : context_(context), memory_(memory), role_(role) {
+    : context_(context), history_(history), role_(role) {
   const CandidateConfig& config = context.config;
   facts_.candidate = context.candidate;
   facts_.settings.must_follow = config.has_follow_hook();
@@ -36,7 +36,7 @@ void CandidatePosition::take_limits() {
 }
 
 const Term* CandidatePosition::last_term_if_own() const {
-  const Term* last = memory_.view().last_promoted();
+  const Term* last = history_.view().last_promoted();
   return last != nullptr && last->candidate == context_.candidate ? last : nullptr;
 }
 
@@ -78,7 +78,7 @@ void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t se
   if (queries_.is_outdated()) return;
   if (position && !is_just_promoted_) before_promotion_ = latest_;
   if (std::exchange(has_just_followed_, false) && position) {
-    note_followed_history(memory_.view().last_promoted());
+    note_followed_history(history_.view().last_promoted());
   }
 }
 
@@ -118,7 +118,7 @@ void CandidatePosition::on_promoted() {
 // list. Earlier leaders stay on the list until the --on-follower hook has succeeded.
 bool CandidatePosition::record_upstream(const Snapshot& snapshot, const Place& leader) {
   if (facts_.copies == 0) return true;
-  const Term* term = memory_.view().find(leader.term());
+  const Term* term = history_.view().find(leader.term());
   const bool is_known = term != nullptr && !term->candidate.empty();
   const std::string upstream = is_known ? term->candidate : std::string(kAnyUpstream);
   std::erase(facts_.upstreams, upstream);
@@ -144,19 +144,19 @@ Entry CandidatePosition::entry() const {
   if (entry.reading.is_outdated || entry.position < highest_) entry.highest_position = highest_;
   // A demoted leader replicates nobody, so it need not be told to stop replicating.
   const bool is_demoted = has_no_upstream() && role_.state() == CandidateRole::State::idle &&
-                          role_.reason() != Reason::demotion_fails && !memory_.owes_demotion();
+                          role_.reason() != Reason::demotion_fails && !history_.owes_demotion();
   entry.follower.is_detached =
-      memory_.view().vacant_after() != 0 &&
+      history_.view().vacant_after() != 0 &&
       (is_demoted || role_.following().link() == Following::Link::detached);
   return entry;
 }
 
 void CandidatePosition::advance(Instant now, const Placement& placement) {
   const Snapshot* snapshot = context_.reader.snapshot();
-  if (context_.config.is_remembered && memory_.is_current() && snapshot != nullptr) {
+  if (context_.config.is_remembered && history_.is_current() && snapshot != nullptr) {
     note_terms();
     note_highest();
-    const Memory& view = memory_.view();
+    const History& view = history_.view();
     const Signal* request = snapshot->pending_request();
     const bool is_successor = request != nullptr && !placement.queue_key.empty() &&
                               request->to == placement.queue_key && view.vacant_after() == 0;
@@ -194,7 +194,7 @@ void CandidatePosition::load(const Entry& record) {
 // Otherwise it is yes if the number has dropped once, or if failover is paused.
 bool CandidatePosition::is_monotonic() const {
   if (!context_.config.rank_changes) return false;
-  const bool may_have_lost = memory_.view().pause || trend_ == Trend::has_fallen;
+  const bool may_have_lost = history_.view().pause || trend_ == Trend::has_fallen;
   return context_.config.max_lag || (may_have_lost && trend_ != Trend::erratic);
 }
 
@@ -204,13 +204,13 @@ void CandidatePosition::note_highest() {
 }
 
 void CandidatePosition::note_terms() {
-  const Memory& view = memory_.view();
-  const auto record = memory_.records().find(context_.candidate);
-  if (!std::exchange(has_loaded_, true) && record != memory_.records().end()) load(record->second);
+  const History& view = history_.view();
+  const auto record = history_.records().find(context_.candidate);
+  if (!std::exchange(has_loaded_, true) && record != history_.records().end()) load(record->second);
   const Term* last = view.last_promoted();
   // Take the leader that we last followed from our stored status. Do so on every call, because
   // after the store is wiped, other candidates might write that status back after our first read.
-  if (last != nullptr && record != memory_.records().end() && record->second.synced == last->id) {
+  if (last != nullptr && record != history_.records().end() && record->second.synced == last->id) {
     facts_.synced = last->id;
   }
   if (last == nullptr) facts_.synced = kBeforeAnyTerm;
@@ -223,7 +223,7 @@ void CandidatePosition::note_terms() {
   // The rest of this function tracks the position that this candidate reached as leader. It is kept
   // apart from the current position, which decreases if the service loses data.
   const bool has_max_lag = context_.config.max_lag.has_value();
-  const Term* own = view.find(memory_.own_term());
+  const Term* own = view.find(history_.own_term());
   if (own == nullptr || own->has_ended()) {
     own = has_max_lag ? last_term_if_own() : nullptr;
   }
@@ -286,16 +286,16 @@ void CandidatePosition::note_led_position(const Term& own) {
         context_.config.max_lag ? std::max(facts_.led.position, facts_.position) : facts_.position;
   }
   const bool is_final =
-      memory_.has_demoted_own_term() && is_read_after_own_term() && !queries_.is_outdated();
+      history_.has_demoted_own_term() && is_read_after_own_term() && !queries_.is_outdated();
   if (is_final && facts_.copies != 0) facts_.led.final_term = own.id;
 }
 
 void CandidatePosition::note_need_for_position(Instant now, const Snapshot& snapshot,
                                                const Placement& placement, bool is_awaited) {
-  const Memory& view = memory_.view();
+  const History& view = history_.view();
   const bool resumes = view.pause && view.pause->resuming && view.paused_term() != nullptr &&
-                       view.paused_term()->id == memory_.own_term();
-  TermId ended = placement.catches_up || resumes ? memory_.own_term() : view.vacant_after();
+                       view.paused_term()->id == history_.own_term();
+  TermId ended = placement.catches_up || resumes ? history_.own_term() : view.vacant_after();
   // A leader's position is final only after its demotion.
   if (!role_.has_stopped()) ended = 0;
   if (queries_.need_reading_after(ended)) {
@@ -309,7 +309,7 @@ Rank CandidatePosition::best_follower_in(const Snapshot& snapshot) const {
   for (const auto& [candidate, record] : snapshot.records) {
     const Entry* entry = snapshot.entry_of(candidate);
     if (candidate != context_.candidate && entry != nullptr &&
-        can_lead(snapshot, *entry, When::after_pause) && is_in_sync(memory_.view(), *entry)) {
+        can_lead(snapshot, *entry, When::after_pause) && is_in_sync(history_.view(), *entry)) {
       best = std::max(best, entry->current_rank());
     }
   }
@@ -321,18 +321,18 @@ Rank CandidatePosition::final_position() const {
 }
 
 bool CandidatePosition::is_behind() const {
-  return exceeds_max_lag(memory_.view(), facts_.position, context_.config.max_lag);
+  return exceeds_max_lag(history_.view(), facts_.position, context_.config.max_lag);
 }
 
 bool CandidatePosition::is_restored() const {
-  return !facts_.reading.is_missing && is_only_writer(memory_.records(), memory_.view(), facts_) &&
-         lacks_data();
+  return !facts_.reading.is_missing &&
+         is_only_writer(history_.records(), history_.view(), facts_) && lacks_data();
 }
 
 bool CandidatePosition::lacks_data() const {
   if (is_behind()) return true;
   if (!final_position() || !is_monotonic()) return false;
-  return paused_leader_lacks_data(memory_.view(), memory_.records(),
+  return paused_leader_lacks_data(history_.view(), history_.records(),
                                   {.entry = entry(),
                                    .position = position(),
                                    .best_follower = best_follower_,

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "conclave/failover/candidate/candidate_context.h"
-#include "conclave/failover/candidate/candidate_memory.h"
+#include "conclave/failover/candidate/candidate_history.h"
 #include "conclave/failover/candidate/candidate_role.h"
 #include "conclave/failover/candidate/position_lag.h"
 #include "conclave/failover/candidate/position_queries.h"
@@ -18,7 +18,7 @@ namespace conclave::election {
 // PositionLag how far it is behind. This class sends nothing to the store.
 class CandidatePosition {
  public:
-  CandidatePosition(CandidateContext& context, const CandidateMemory& memory,
+  CandidatePosition(CandidateContext& context, const CandidateHistory& history,
                     const CandidateRole& role);
 
   void take_limits();  // from the configuration
@@ -55,7 +55,7 @@ class CandidatePosition {
   bool has_no_upstream() const { return facts_.upstreams == std::vector{context_.candidate}; }
   // Whether a position query has finished, even with an error, since this candidate's term ended.
   // If the service stayed promoted while failover was paused, only a query after --resume counts.
-  bool is_read_after_own_term() const { return queries_.read_after() == memory_.own_term(); }
+  bool is_read_after_own_term() const { return queries_.read_after() == history_.own_term(); }
   // Whether the service that stayed promoted while failover was paused now lacks data, for example
   // because it was restarted, or because a follower was promoted by hand.
   bool lacks_data() const;
@@ -83,10 +83,10 @@ class CandidatePosition {
   void note_highest();
 
   CandidateContext& context_;
-  const CandidateMemory& memory_;
+  const CandidateHistory& history_;
   const CandidateRole& role_;
   PositionQueries queries_{context_, role_};
-  PositionLag lag_{context_, memory_, role_, queries_};
+  PositionLag lag_{context_, history_, role_, queries_};
   Entry facts_;  // our status, without the fields that the role, the queries and the lag fill in
   // The last reading before this process last promoted the service. The first reading afterwards
   // replaces it if that one names a history, because a promotion may begin to count anew.

@@ -235,15 +235,15 @@ void CandidateRole::on_report(Instant now, Report report) {
   }
 }
 
-const Place* CandidateRole::leader_to_follow(const Snapshot& snapshot, const Memory& memory,
+const Place* CandidateRole::leader_to_follow(const Snapshot& snapshot, const History& history,
                                              const std::string& own_key) {
   const CandidateConfig& config = context_.config;
   if (!config.follows() || state_ != State::idle) return nullptr;
   const Place* leader = snapshot.acting_leader();
   // Restoring a backup may bring back the key of a leader whose term ended long ago.
-  const Term* term = leader != nullptr ? memory.find(leader->term()) : nullptr;
+  const Term* term = leader != nullptr ? history.find(leader->term()) : nullptr;
   const bool is_void = term != nullptr && (term->has_ended() || term->is_disputed);
-  if (config.is_remembered && (memory.pause || is_void)) leader = nullptr;
+  if (config.is_remembered && (history.pause || is_void)) leader = nullptr;
   // Never follow this candidate's own key from an earlier session or an earlier process.
   const bool is_self = leader != nullptr && leader->kv.value == config.value &&
                        (leader->kv.key == own_key ||

@@ -85,7 +85,7 @@ class CandidateRole {
   // deadline is only ever extended. Call this only while idle.
   void guard(const std::string& key, Fence fence, Instant valid_until);
   // Null if there is no leader to follow. `own_key` is this candidate's latest key in the queue.
-  const Place* leader_to_follow(const Snapshot& snapshot, const Memory& memory,
+  const Place* leader_to_follow(const Snapshot& snapshot, const History& history,
                                 const std::string& own_key);
   // A null `leader` stops any attempt to follow. This does nothing unless the service is idle.
   void follow(const Place* leader);

@@ -159,10 +159,11 @@ void CandidateSession::publish(Instant now, const Entry& entry, bool is_recorded
   }
 }
 
-void CandidateSession::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
+void CandidateSession::on_txn(Instant now, std::uint64_t request,
+                              const Result<TxnResult>& response) {
   if (!writer_ || request != writer_->request()) return;
   const std::int64_t written_at = writer_->revision();
-  const Result<void> written = writer_->on_txn(now, answer);
+  const Result<void> written = writer_->on_txn(now, response);
   if (written) {
     if (writer_->has_entry() && writer_->revision() < written_at) on_revision_went_back();
     return;

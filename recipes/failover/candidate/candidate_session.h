@@ -43,7 +43,7 @@ class CandidateSession {
   void on_snapshot(const Snapshot& snapshot);
   // Call this when a watch has ended because the store no longer has its revisions.
   void on_history_lost(const Error& cause);
-  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response);
   void on_announcement_watch(const WatchNotice& notice);
 
   const Link& link() const { return link_; }

@@ -78,10 +78,10 @@ void EntryWriter::delete_stand_ins(Txn& txn) const {
   txn.success.emplace_back(Delete{.key = prefix, .range_end = prefix_end(prefix)});
 }
 
-Result<void> EntryWriter::on_txn(Instant now, const Result<TxnResult>& answer) {
+Result<void> EntryWriter::on_txn(Instant now, const Result<TxnResult>& response) {
   request_ = 0;
-  if (!answer) {
-    const Error& error = answer.error();
+  if (!response) {
+    const Error& error = response.error();
     // The transaction may have been applied despite the error.
     stored_entry_.clear();
     is_full_ = machine::is_store_full(error) && !only_removes_;
@@ -92,9 +92,9 @@ Result<void> EntryWriter::on_txn(Instant now, const Result<TxnResult>& answer) {
     return error;
   }
   is_answered_ = true;
-  if (!answer->succeeded) {
+  if (!response->succeeded) {
     // The revision check failed: a write whose response was lost succeeded, or the key was deleted.
-    entry_revision_ = key_at(*answer, 0).mod_revision;
+    entry_revision_ = key_at(*response, 0).mod_revision;
     stored_entry_.clear();
     return {};
   }
@@ -104,7 +104,7 @@ Result<void> EntryWriter::on_txn(Instant now, const Result<TxnResult>& answer) {
   backoff_.reset();
   published_serial_ = sent_serial_;
   stored_entry_ = std::move(sent_entry_);
-  entry_revision_ = answer->revision;
+  entry_revision_ = response->revision;
   return {};
 }
 

@@ -41,7 +41,7 @@ class EntryWriter {
   void invalidate() { ++wanted_serial_; }
   // Handles the response to the write with the id request(). Returns an error if the store has
   // refused the write, which is retried in any case.
-  Result<void> on_txn(Instant now, const Result<TxnResult>& answer);
+  Result<void> on_txn(Instant now, const Result<TxnResult>& response);
 
   const std::string& entry_key() const { return entry_key_; }
   bool is_answered() const { return is_answered_; }

@@ -25,7 +25,7 @@ void PositionLag::on_reading(Instant now, const Entry& own, Rank position,
   const Instant before = queries_.answered_at();
   const Duration interval = before == Instant{} ? Duration{} : now - before;
   if (interval > std::exchange(answer_interval_, interval) + kHangMin) is_well_ = false;
-  const Rank leaders = std::exchange(leaders_at_reading_, memory_.view().leader_position());
+  const Rank leaders = std::exchange(leaders_at_reading_, history_.view().leader_position());
   const bool is_in_step = leaders && position >= leaders && position > own.position;
   readings_in_step_ = is_in_step ? std::min(readings_in_step_ + 1, kReadingsInStepMin) : 0;
   if (position) replay_.on_reading(now, *position, replay_lag);
@@ -34,7 +34,7 @@ void PositionLag::on_reading(Instant now, const Entry& own, Rank position,
 
 void PositionLag::advance(Instant now, const Snapshot& snapshot, const Entry& own,
                           const Placement& placement, std::int64_t request) {
-  const Memory& view = memory_.view();
+  const History& view = history_.view();
   note_replay(now, request);
   // Check whether we lag by more than max_lag, in which case we must leave the queue. Do not mark
   // the successor in a hand-over as lagging, because the leader will wait for it to catch up.
@@ -74,7 +74,7 @@ bool PositionLag::keeps_up(const Entry& own) const {
   if (leader == nullptr || leader->term() != own.synced) return false;
   if (role_.state() != CandidateRole::State::idle || role_.reason() != Reason::none) return false;
   if (replay_.lag_if_slow() != 0) return false;
-  if (own.reading.is_outdated || memory_.view().pause || snapshot->pending_request() != nullptr)
+  if (own.reading.is_outdated || history_.view().pause || snapshot->pending_request() != nullptr)
     return false;
   return std::ranges::all_of(snapshot->running(), [](const Entry* each) {
     return each->supports.pacing && !each->settings.preempts;
@@ -94,7 +94,7 @@ void PositionLag::note_replay(Instant now, std::int64_t request) {
 // still be elected. So restart the wait for a better candidate when position queries begin to fail,
 // and again when they recover. Each restart happens only once per failover, so the wait ends.
 void PositionLag::note_silence(const Entry& own) {
-  const TermId ended = memory_.view().vacant_after();
+  const TermId ended = history_.view().vacant_after();
   if (ended == 0) return;
   if (own.reading.is_missing && std::exchange(silent_after_, ended) != ended)
     first_ttl_ends_.reset();
@@ -109,7 +109,7 @@ void PositionLag::note_silence(const Entry& own) {
 void PositionLag::note_recovery(Instant now, const Entry& own) {
   const bool is_well = role_.may_lead() && (is_well_ || !own.reading.is_missing);
   if (std::exchange(is_well_, is_well) || !is_well) return;
-  const TermId ended = memory_.view().vacant_after();
+  const TermId ended = history_.view().vacant_after();
   if (ended == 0 || std::exchange(recovered_after_, ended) != ended) recovered_at_ = now;
 }
 
@@ -123,7 +123,7 @@ void PositionLag::note_first_ttl(Instant now, const Entry& own, const Placement&
   }
   // What has brought our service back may be bringing better ones back too. So a service that is
   // known to be behind waits for one TTL from its recovery, as it would from its start.
-  const Memory& view = memory_.view();
+  const History& view = history_.view();
   const bool waits_anew =
       view.vacant_after() != 0 && (own.position < view.leader_position() || !is_in_sync(view, own));
   if (first_ttl_ends_ && waits_anew) {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "conclave/failover/candidate/candidate_context.h"
-#include "conclave/failover/candidate/candidate_memory.h"
+#include "conclave/failover/candidate/candidate_history.h"
 #include "conclave/failover/candidate/candidate_role.h"
 #include "conclave/failover/candidate/position_queries.h"
 #include "conclave/failover/rules/replay.h"
@@ -24,9 +24,9 @@ struct Placement {
 // the wait for a better candidate. In all functions, `own` is this candidate's status.
 class PositionLag {
  public:
-  PositionLag(CandidateContext& context, const CandidateMemory& memory, const CandidateRole& role,
+  PositionLag(CandidateContext& context, const CandidateHistory& history, const CandidateRole& role,
               PositionQueries& queries)
-      : context_(context), memory_(memory), role_(role), queries_(queries) {}
+      : context_(context), history_(history), role_(role), queries_(queries) {}
 
   // Call this before `own` and the queries learn of the reading.
   void on_reading(Instant now, const Entry& own, Rank position, std::int64_t replay_lag);
@@ -49,7 +49,7 @@ class PositionLag {
   void note_first_ttl(Instant now, const Entry& own, const Placement& placement);
 
   CandidateContext& context_;
-  const CandidateMemory& memory_;
+  const CandidateHistory& history_;
   const CandidateRole& role_;
   PositionQueries& queries_;
 

@@ -19,7 +19,7 @@ void GoAloneMachine::step(Clocks clocks, const Snapshot& snapshot) {
 }
 
 void GoAloneMachine::ask(Clocks clocks, const Snapshot& snapshot) {
-  if (snapshot.memory.pause) return refuse(Errc::would_block, config_.name + " is paused");
+  if (snapshot.history.pause) return refuse(Errc::would_block, config_.name + " is paused");
   if (snapshot.pending_request() != nullptr) {
     return refuse(Errc::would_block, "a hand-over is under way");
   }
@@ -76,8 +76,8 @@ void GoAloneMachine::check_outcome(Instant now, const Snapshot& snapshot) {
   send(now, snapshot, std::move(txn));
 }
 
-void GoAloneMachine::on_written(const Result<TxnResult>& answer) {
-  if (answer && answer->succeeded) is_stored_ = true;
+void GoAloneMachine::on_written(const Result<TxnResult>& response) {
+  if (response && response->succeeded) is_stored_ = true;
 }
 
 void GoAloneMachine::time_out() {

@@ -27,7 +27,7 @@ class GoAloneMachine final : public OperatorMachine<GoneAlone> {
 
  private:
   void step(Clocks clocks, const Snapshot& snapshot) override;
-  void on_written(const Result<TxnResult>& answer) override;
+  void on_written(const Result<TxnResult>& response) override;
   void time_out() override;
   void ask(Clocks clocks, const Snapshot& snapshot);
   void check_outcome(Instant now, const Snapshot& snapshot);

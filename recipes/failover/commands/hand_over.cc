@@ -57,11 +57,11 @@ std::string lag_text(const Rank& position, const Rank& leader_position) {
                    *leader_position);
 }
 
-std::string why_absent(const Snapshot& snapshot, const Memory& memory, const std::string& value) {
+std::string why_absent(const Snapshot& snapshot, const History& history, const std::string& value) {
   for (const Entry& entry : snapshot.ineligible) {
     if (!snapshot.resolve(value).matches(entry) || entry.reason == Reason::none) continue;
     return ": " + entry.reason_text +
-           (entry.reason == Reason::behind ? lag_text(entry.position, memory.leader_position())
+           (entry.reason == Reason::behind ? lag_text(entry.position, history.leader_position())
                                            : "");
   }
   return {};
@@ -81,7 +81,7 @@ HandOverMachine::HandOverMachine(HandOverConfig config)
     : OperatorMachine(config.name, config.deadline), config_(std::move(config)) {}
 
 void HandOverMachine::step(Clocks clocks, const Snapshot& snapshot) {
-  memory_ = snapshot.observe(snapshot.memory, clocks.wall_ms);
+  history_ = snapshot.observe(snapshot.history, clocks.wall_ms);
   may_be_stored_ ? check_outcome(clocks.now, snapshot) : ask(clocks.now, snapshot);
 }
 
@@ -106,7 +106,7 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
     }
     return;
   }
-  if (memory_.pause) return fail(Errc::would_block, config_.name + " is paused");
+  if (history_.pause) return fail(Errc::would_block, config_.name + " is paused");
   if (config_.steps_down && (former_ ? !snapshot.is_head(former_->key) : snapshot.queue.empty())) {
     return fail(Errc::not_found,
                 former_ ? "the leader's term has ended meanwhile" : "nobody leads " + config_.name);
@@ -171,7 +171,7 @@ const Place* HandOverMachine::choose(const Snapshot& snapshot) {
   const Signal* pending = snapshot.pending_request();
   const Place* best = pending != nullptr && pending->for_drain != 0
                           ? snapshot.find(pending->to)
-                          : successor_of_step_down(snapshot, memory_);
+                          : successor_of_step_down(snapshot, history_);
   if (best != nullptr) config_.successor = best->kv.value;
   return best;
 }
@@ -197,12 +197,13 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
     const When when = config_.force ? When::if_forced : When::soon;
     // A candidate without a reason is about to join the queue, and needs no invitation.
     if (entry.reason == Reason::none || !can_lead(snapshot, entry, when)) continue;
-    if (best == nullptr || Ranking::of(memory_, entry) > Ranking::of(memory_, *best)) best = &entry;
+    if (best == nullptr || Ranking::of(history_, entry) > Ranking::of(history_, *best))
+      best = &entry;
   }
   if (best == nullptr && config_.steps_down) {
     std::string why = "no other candidate could lead " + config_.name;
     for (const Entry& entry : snapshot.ineligible) {
-      why += "; " + entry.process.label + why_absent(snapshot, memory_, entry.process.label);
+      why += "; " + entry.process.label + why_absent(snapshot, history_, entry.process.label);
     }
     for (const Place& place : snapshot.queue) {
       if (!place.entry || !place.entry->is_drained || snapshot.is_head(place.kv.key)) continue;
@@ -212,7 +213,7 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
   }
   if (best == nullptr) {
     return fail(Errc::not_found, config_.successor + " is not campaigning in " + config_.name +
-                                     why_absent(snapshot, memory_, config_.successor));
+                                     why_absent(snapshot, history_, config_.successor));
   }
   for (const Place& place : snapshot.queue) {
     if (place.entry) continue;
@@ -246,13 +247,13 @@ bool HandOverMachine::check_lag(const Snapshot& snapshot, const std::optional<En
   const bool is_guarded = leader && leader->max_lag;
   const Rank position = successor && successor->settings.rank_changes ? successor->rank : Rank();
   std::string doubt;
-  if (successor && !has_followed_last_term(memory_, *successor)) {
+  if (successor && !has_followed_last_term(history_, *successor)) {
     doubt = " is not in sync with the leader";
   } else if (is_guarded && !(successor && (successor->max_lag || position))) {
     doubt = " reports no position";
   } else if (!is_guarded && successor && successor->reading.is_outdated) {
     doubt = " has reported no position since its follow hook began";
-  } else if (const std::string lag = lag_text(position, memory_.leader_position());
+  } else if (const std::string lag = lag_text(position, history_.leader_position());
              !is_guarded && !lag.empty()) {
     doubt = " was behind the leader at the last reading" + lag;
   }
@@ -352,8 +353,8 @@ std::string HandOverMachine::why_cancelled(const Snapshot& snapshot, bool has_re
          leader.label() + " stays the leader";
 }
 
-void HandOverMachine::on_written(const Result<TxnResult>& answer) {
-  if (answer && answer->succeeded) is_stored_ = true;
+void HandOverMachine::on_written(const Result<TxnResult>& response) {
+  if (response && response->succeeded) is_stored_ = true;
 }
 
 void HandOverMachine::give_up(Clocks, bool) {

@@ -37,7 +37,7 @@ class HandOverMachine final : public OperatorMachine<HandOver, HandOverWarning> 
 
  private:
   void step(Clocks clocks, const Snapshot& snapshot) override;
-  void on_written(const Result<TxnResult>& answer) override;
+  void on_written(const Result<TxnResult>& response) override;
   void time_out() override;
   void ask(Instant now, const Snapshot& snapshot);
   const Place* choose(const Snapshot& snapshot);
@@ -53,7 +53,7 @@ class HandOverMachine final : public OperatorMachine<HandOver, HandOverWarning> 
   bool is_stored_ = false;
   std::int64_t earlier_request_ = 0;  // the request key's mod revision before our write
   std::optional<Leader> former_;
-  Memory memory_;
+  History history_;
   std::string successor_key_;
   std::string invited_;  // the status key of a successor that we asked to join the queue
   bool has_warned_ = false;

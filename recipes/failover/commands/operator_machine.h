@@ -22,28 +22,29 @@ namespace conclave::election {
 //
 // Each write that changes something is conditional on the memory key's revision in that snapshot.
 // So a delayed write cannot take effect after a later term has been stored, or a later pause.
-template <class Outcome, class... OwnFacts>
+template <class Outcome, class... OwnEvents>
 class OperatorMachine {
  public:
   using Clocks = machine::Clocks;
   using Value = Outcome;
   using Ended = machine::Ended<Value>;
-  using Fact = std::variant<OwnFacts..., Ended>;
+  using Fact = std::variant<OwnEvents..., Ended>;
   using Action = std::variant<machine::SendGet, machine::SendTxn, machine::SendRevoke,
-                              machine::StartWatch, machine::StopWatch, OwnFacts..., Ended>;
+                              machine::StartWatch, machine::StopWatch, OwnEvents..., Ended>;
 
   virtual ~OperatorMachine() = default;
 
   void start(Clocks clocks) {
     if (!has_name_) return end(Error{Errc::invalid_argument, "a name must not be empty"});
     started_at_ = clocks.now;
-    answer_by_ = clocks.now + kFirstAnswerTimeout;
+    answer_by_ = clocks.now + kFirstResponseTimeout;
     reader_.want(clocks.now, SnapshotReader::Interest::entries);
     advance(clocks);
   }
-  void on_get(Clocks clocks, std::uint64_t request, const Result<GetResult>& answer) {
-    outage_ = !answer && answer.error().code == Errc::unavailable ? answer.error().message : "";
-    if (const auto read = reader_.on_get(clocks.now, request, answer); !read) {
+  void on_get(Clocks clocks, std::uint64_t request, const Result<GetResult>& response) {
+    outage_ =
+        !response && response.error().code == Errc::unavailable ? response.error().message : "";
+    if (const auto read = reader_.on_get(clocks.now, request, response); !read) {
       end_with_refusal(read.error());
     }
     advance(clocks);
@@ -54,18 +55,18 @@ class OperatorMachine {
     }
     advance(clocks);
   }
-  void on_txn(Clocks clocks, std::uint64_t, const Result<TxnResult>& answer) {
+  void on_txn(Clocks clocks, std::uint64_t, const Result<TxnResult>& response) {
     is_sending_ = false;
-    if (std::exchange(is_touching_, false)) return on_touched(clocks, answer);
-    if (!answer) {
-      const Error& error = answer.error();
+    if (std::exchange(is_touching_, false)) return on_touched(clocks, response);
+    if (!response) {
+      const Error& error = response.error();
       if (!machine::is_transient(error.code)) return end_with_refusal(error);
       if (machine::may_have_been_applied(error)) may_be_stored_ = true;
       send_at_ = clocks.now + kPauseBeforeAskingAgain;
-    } else if (answer->succeeded) {
+    } else if (response->succeeded) {
       may_be_stored_ = true;
     }
-    on_written(answer);
+    on_written(response);
     reader_.refresh(clocks.now);
     advance(clocks);
   }
@@ -93,14 +94,14 @@ class OperatorMachine {
   // Chooses the next step. Not called while a request is unanswered.
   virtual void step(Clocks clocks, const Snapshot& snapshot) = 0;
   // Receives the answer to send(), unless the store has refused with a permanent error.
-  virtual void on_written(const Result<TxnResult>& answer) = 0;
+  virtual void on_written(const Result<TxnResult>& response) = 0;
   // Called when the deadline has passed, or the first read has not been answered in time.
   virtual void time_out() = 0;
 
   // Sends `txn`, to be applied only if the stored terms and pause state are still as in `snapshot`.
   void send(Instant now, const Snapshot& snapshot, Txn txn) {
-    txn.compares.push_back(modified_at(keys_.memory, snapshot.memory_revision));
-    open_revision_ = snapshot.memory_revision;
+    txn.compares.push_back(modified_at(keys_.history, snapshot.history_revision));
+    open_revision_ = snapshot.history_revision;
     send(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});
   }
   void send(Action request) {
@@ -114,7 +115,7 @@ class OperatorMachine {
   // Otherwise it changes the revision, and step() is called again.
   bool bar_delayed_writes(Instant now, const Snapshot& snapshot) {
     const bool is_open =
-        snapshot.memory_revision != 0 && snapshot.memory_revision == open_revision_;
+        snapshot.history_revision != 0 && snapshot.history_revision == open_revision_;
     return !is_open || !touch_memory(now, snapshot);
   }
   // Rewrites the memory key with the same content, or creates it empty. The key's new revision
@@ -122,10 +123,10 @@ class OperatorMachine {
   // example because the user may only read.
   bool touch_memory(Instant now, const Snapshot& snapshot) {
     if (is_touch_refused_ || !may_send()) return !is_touch_refused_;
-    const bool exists = snapshot.memory_revision != 0;
+    const bool exists = snapshot.history_revision != 0;
     Txn txn;
     txn.success.emplace_back(
-        Put{.key = keys_.memory, .ignore_value = exists, .ignore_lease = exists});
+        Put{.key = keys_.history, .ignore_value = exists, .ignore_lease = exists});
     is_touching_ = true;
     send(now, snapshot, std::move(txn));
     return true;
@@ -150,18 +151,18 @@ class OperatorMachine {
   bool may_be_stored_ = false;  // a write has been applied, or may still be applied
 
  private:
-  static constexpr Duration kFirstAnswerTimeout = std::chrono::seconds(5);
+  static constexpr Duration kFirstResponseTimeout = std::chrono::seconds(5);
   static constexpr Duration kPauseBeforeAskingAgain = std::chrono::milliseconds(200);
 
   void end_with_refusal(const Error& refusal) {
     end(may_be_stored_ ? machine::refused_after_write(refusal) : refusal);
   }
 
-  void on_touched(Clocks clocks, const Result<TxnResult>& answer) {
-    if (!answer && machine::is_transient(answer.error().code)) {
+  void on_touched(Clocks clocks, const Result<TxnResult>& response) {
+    if (!response && machine::is_transient(response.error().code)) {
       send_at_ = clocks.now + kPauseBeforeAskingAgain;
-    } else if (!answer) {
-      if (may_be_stored_) return end_with_refusal(answer.error());
+    } else if (!response) {
+      if (may_be_stored_) return end_with_refusal(response.error());
       is_touch_refused_ = true;
     }
     reader_.refresh(clocks.now);
@@ -174,7 +175,7 @@ class OperatorMachine {
     if (clocks.now >= send_at_) send_at_ = Instant::max();
     if (const Snapshot* snapshot = reader_.snapshot(); snapshot != nullptr && !is_sending_) {
       answer_by_ = Instant::max();
-      if (!open_revision_) open_revision_ = snapshot->memory_revision;
+      if (!open_revision_) open_revision_ = snapshot->history_revision;
       step(clocks, *snapshot);
     }
     if (clocks.now >= std::min(answer_by_, deadline_)) time_out();

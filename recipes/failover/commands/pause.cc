@@ -49,7 +49,7 @@ void PauseMachine::time_out() {
 }
 
 void PauseMachine::pause(Clocks clocks, const Snapshot& snapshot) {
-  if (const std::optional<Pause>& pause = snapshot.memory.pause) {
+  if (const std::optional<Pause>& pause = snapshot.history.pause) {
     if (pause->resuming) {
       has_begun_ = true;
       return write(clocks, snapshot, pause->with_resuming(false));
@@ -61,7 +61,7 @@ void PauseMachine::pause(Clocks clocks, const Snapshot& snapshot) {
     has_begun_ = true;
     return;
   }
-  if (snapshot.queue.empty() && snapshot.ineligible.empty() && snapshot.memory_revision == 0) {
+  if (snapshot.queue.empty() && snapshot.ineligible.empty() && snapshot.history_revision == 0) {
     return end(Error{Errc::not_found, "there is no election " + config_.name});
   }
   if (const std::string why = why_not_pausable(keys_, snapshot); !why.empty()) {
@@ -72,7 +72,7 @@ void PauseMachine::pause(Clocks clocks, const Snapshot& snapshot) {
                   {Errc::would_block, "a hand-over is under way; nothing was done"});
   }
   // Create the memory key first, so that a later --resume can bar our write if that is delayed.
-  if (snapshot.memory_revision == 0 && touch_memory(clocks.now, snapshot)) return;
+  if (snapshot.history_revision == 0 && touch_memory(clocks.now, snapshot)) return;
   has_begun_ = true;
   Txn txn;
   txn.compares = {modified_at(keys_.request, snapshot.request_revision)};
@@ -80,7 +80,7 @@ void PauseMachine::pause(Clocks clocks, const Snapshot& snapshot) {
 }
 
 void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
-  const std::optional<Pause>& pause = snapshot.memory.pause;
+  const std::optional<Pause>& pause = snapshot.history.pause;
   if (!pause) {
     if (to_revoke_ != 0) {
       send(
@@ -98,7 +98,7 @@ void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
     if (pause->resuming) return write(clocks, snapshot, pause->with_resuming(false));
     return refuse(clocks.now, snapshot, {Errc::refused, why + "; the election stays paused"});
   }
-  const Term* term = snapshot.memory.paused_term();
+  const Term* term = snapshot.history.paused_term();
   const bool is_promoted = term != nullptr && !term->demoted;
   if (is_promoted && snapshot.holder_of(pause->key) != nullptr) {
     Pause asked = pause->with_resuming(true);
@@ -123,9 +123,9 @@ void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
 
 void PauseMachine::write(Clocks clocks, const Snapshot& snapshot, std::optional<Pause> pause,
                          Txn txn) {
-  Memory memory = snapshot.memory;
-  memory.pause = std::move(pause);
-  txn.success.emplace_back(memory.put(keys_.memory));
+  History history = snapshot.history;
+  history.pause = std::move(pause);
+  txn.success.emplace_back(history.put(keys_.history));
   is_write_open_ = true;
   send(clocks.now, snapshot, std::move(txn));
 }
@@ -145,9 +145,9 @@ void PauseMachine::succeed(Instant now, const Snapshot& snapshot) {
   end(std::move(change));
 }
 
-void PauseMachine::on_written(const Result<TxnResult>& answer) {
-  if (answer && answer->succeeded) is_write_open_ = false;
-  if (answer && !answer->succeeded) to_revoke_ = 0;
+void PauseMachine::on_written(const Result<TxnResult>& response) {
+  if (response && response->succeeded) is_write_open_ = false;
+  if (response && !response->succeeded) to_revoke_ = 0;
 }
 
 void PauseMachine::give_up(Clocks, bool) {

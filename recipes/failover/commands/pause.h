@@ -26,7 +26,7 @@ class PauseMachine final : public OperatorMachine<PauseChange> {
 
  private:
   void step(Clocks clocks, const Snapshot& snapshot) override;
-  void on_written(const Result<TxnResult>& answer) override;
+  void on_written(const Result<TxnResult>& response) override;
   void time_out() override;
   void pause(Clocks clocks, const Snapshot& snapshot);
   void resume(Clocks clocks, const Snapshot& snapshot);

@@ -9,9 +9,9 @@
 
 namespace conclave::election {
 
-CandidateFailsafe::CandidateFailsafe(CandidateContext& context, CandidateMemory& memory,
+CandidateFailsafe::CandidateFailsafe(CandidateContext& context, CandidateHistory& history,
                                      const CandidateRole& role, const CandidatePlace& place)
-    : context_(context), memory_(memory), role_(role), place_(place) {
+    : context_(context), history_(history), role_(role), place_(place) {
   if (const std::optional<FailsafeConfig>& config = context.config.failsafe) {
     const auto run = static_cast<std::int64_t>(digest_of(derive_secret(config->seed, 0)) >> 1 | 1);
     self_ = {context.candidate, config->address, run};
@@ -28,11 +28,11 @@ void CandidateFailsafe::advance(session::Moment moment) {
   if (!context_.config.failsafe) return;
   if (!keeper_) keeper_.emplace(self_, moment.now);
   if (const Snapshot* snapshot = context_.reader.snapshot()) {
-    keeper_->observe(*snapshot, memory_.view());
+    keeper_->observe(*snapshot, history_.view());
   }
   // Other candidates might be waiting for us to confirm that the last leader has stopped. We might
   // have been that leader ourselves, so confirm nothing until our own service is demoted.
-  const std::int64_t roster = role_.has_stopped() ? keeper_->roster_to_release(memory_.view()) : 0;
+  const std::int64_t roster = role_.has_stopped() ? keeper_->roster_to_release(history_.view()) : 0;
   const bool is_due = roster != 0 && context_.is_due_else_wake(moment.now, keeper_->release_at());
   released_roster_ = is_due ? roster : 0;
   const Clearance present = clearance(moment.now);
@@ -63,7 +63,7 @@ void CandidateFailsafe::advance_as_leader(session::Moment moment) {
   const CandidateConfig& config = context_.config;
   const FailsafeConfig& failsafe = config.failsafe.value();
   if (!seeker_) {
-    seeker_.emplace(Roster{.term = memory_.own_term(),
+    seeker_.emplace(Roster{.term = history_.own_term(),
                            .secret = derive_secret(failsafe.seed, ++promotions_),
                            .ttl = std::chrono::floor<std::chrono::milliseconds>(config.ttl),
                            .leader = self_},
@@ -86,8 +86,8 @@ void CandidateFailsafe::advance_without_key(session::Moment moment) {
   // Keep leading without the key only if the peers' promises not to lead outlast the lease. If the
   // lease was still being renewed, somebody has deleted the key on purpose to end the term.
   if (seeker_) leads_without_key_ = needs_no_lease();
-  const std::vector<Term>& terms = memory_.view().terms;
-  if (terms.empty() || terms.back().id != memory_.own_term()) leads_without_key_ = false;
+  const std::vector<Term>& terms = history_.view().terms;
+  if (terms.empty() || terms.back().id != history_.own_term()) leads_without_key_ = false;
   if (!leads_without_key_ || !seeker_ || !seeker_->may_outlast_term()) return seeker_.reset();
   is_overdue_ = true;
   ask_if_due(moment);
@@ -95,7 +95,7 @@ void CandidateFailsafe::advance_without_key(session::Moment moment) {
 
 void CandidateFailsafe::on_promotion() {
   if (!seeker_) return drop_promises();
-  seeker_->on_re_elected(memory_.own_term());
+  seeker_->on_re_elected(history_.own_term());
   leads_without_key_ = false;
   written_over_ = -1;
 }
@@ -122,7 +122,7 @@ void CandidateFailsafe::drop_promises() {
 // Writes the peer list, but only after our term is in the stored history. Otherwise the other
 // candidates would not find the term there, and would assume that it ended long ago.
 void CandidateFailsafe::write_roster(session::Moment moment, const Snapshot& snapshot) {
-  if (is_overdue_ || !memory_.is_stored()) return;
+  if (is_overdue_ || !history_.is_stored()) return;
   // The write's response is ignored, because a successful write shows up in the next snapshot. If
   // the stored peer list has not changed since our last write, wait before writing again.
   if (snapshot.roster_revision == written_over_ &&
@@ -160,7 +160,7 @@ void CandidateFailsafe::on_datagram(session::Moment moment, std::string_view byt
   if (!keeper_) return;
   if (!seeker_) {
     if (const auto told = keeper_->position_in(bytes))
-      return memory_.on_leader_position(told->first, told->second);
+      return history_.on_leader_position(told->first, told->second);
     const bool reaches_cluster = moment.now < overdue_at(moment);
     std::optional<Datagram> answer = keeper_->answer(moment.now, bytes, reaches_cluster);
     if (answer) context_.actions.emplace_back(*std::move(answer));
@@ -188,7 +188,7 @@ session::Moment CandidateFailsafe::with_promises(session::Moment moment) const {
 Clearance CandidateFailsafe::clearance(Instant now) const {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (!keeper_ || snapshot == nullptr || leads_without_key()) return {};
-  return keeper_->clearance(now, *snapshot, memory_.view());
+  return keeper_->clearance(now, *snapshot, history_.view());
 }
 
 void CandidateFailsafe::add_to(Entry& entry) const {

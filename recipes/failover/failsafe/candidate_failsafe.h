@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "conclave/failover/candidate/candidate_context.h"
-#include "conclave/failover/candidate/candidate_memory.h"
+#include "conclave/failover/candidate/candidate_history.h"
 #include "conclave/failover/candidate/candidate_place.h"
 #include "conclave/failover/candidate/candidate_role.h"
 #include "conclave/failover/failsafe/promise_keeper.h"
@@ -21,10 +21,10 @@ namespace conclave::election {
 // releases a roster only after its own service has stopped and its own promise has ended.
 class CandidateFailsafe {
  public:
-  CandidateFailsafe(CandidateContext& context, CandidateMemory& memory, const CandidateRole& role,
+  CandidateFailsafe(CandidateContext& context, CandidateHistory& history, const CandidateRole& role,
                     const CandidatePlace& place);
 
-  // Call this after CandidateMemory::update(), and before decide().
+  // Call this after CandidateHistory::update(), and before decide().
   void advance(session::Moment moment);
   void on_datagram(session::Moment moment, std::string_view bytes);
   // Call this when a promotion begins. It resets the leader's deadline, except on a re-election.
@@ -57,7 +57,7 @@ class CandidateFailsafe {
   void end_seeking();
 
   CandidateContext& context_;
-  CandidateMemory& memory_;
+  CandidateHistory& history_;
   const CandidateRole& role_;
   const CandidatePlace& place_;
   Peer self_;

@@ -17,11 +17,11 @@ bool is_replaced(const Snapshot& snapshot, const Peer& listed) {
 }
 
 bool is_roster_replaced(const Snapshot& snapshot) {
-  if (!snapshot.roster || snapshot.memory.terms.empty()) return false;
+  if (!snapshot.roster || snapshot.history.terms.empty()) return false;
   const Roster& roster = *snapshot.roster;
   // An address that the leader could not reach may be a private one, which many machines have.
   if (roster.fault != FailsafeFault::none || roster.peers.empty()) return false;
-  if (roster.term != snapshot.memory.terms.back().id) return false;
+  if (roster.term != snapshot.history.terms.back().id) return false;
   if (!is_replaced(snapshot, roster.leader)) return false;
   return std::ranges::all_of(roster.peers,
                              [&](const Peer& peer) { return is_replaced(snapshot, peer); });

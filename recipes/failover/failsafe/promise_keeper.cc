@@ -6,18 +6,18 @@ namespace conclave::election {
 namespace {
 
 // Whether the leader of term `id` has been demoted since, or another candidate has been promoted.
-bool has_stopped_leading(const Memory& memory, TermId id) {
-  const auto term = std::ranges::find(memory.terms, id, &Term::id);
-  if (term == memory.terms.end()) return false;
-  return term->demoted || std::any_of(term + 1, memory.terms.end(), [&](const Term& later) {
+bool has_stopped_leading(const History& history, TermId id) {
+  const auto term = std::ranges::find(history.terms, id, &Term::id);
+  if (term == history.terms.end()) return false;
+  return term->demoted || std::any_of(term + 1, history.terms.end(), [&](const Term& later) {
            return later.promoted && (later.demoted || later.candidate != term->candidate);
          });
 }
 
 // A leader stores its term before its peer list, and only old terms are dropped from the history.
 // So if a peer list names a term that the history lacks, that term ended long ago.
-bool may_still_lead(const Memory& memory, TermId id) {
-  return memory.find(id) != nullptr && !has_stopped_leading(memory, id);
+bool may_still_lead(const History& history, TermId id) {
+  return history.find(id) != nullptr && !has_stopped_leading(history, id);
 }
 
 bool has_turn(const Snapshot& snapshot, TermId id) {
@@ -37,14 +37,14 @@ bool has_listed_process(const Snapshot& snapshot, const Roster& roster) {
 
 }  // namespace
 
-void PromiseKeeper::observe(const Snapshot& snapshot, const Memory& memory) {
+void PromiseKeeper::observe(const Snapshot& snapshot, const History& history) {
   const TermId stored = snapshot.roster ? snapshot.roster->term : 0;
   const bool is_roster_lost = roster_ && !roster_->peers.empty() && roster_->term != stored &&
-                              may_still_lead(memory, roster_->term);
+                              may_still_lead(history, roster_->term);
   if (is_roster_lost) lost_term_ = roster_->term;
-  const Term* of_stored = memory.find(stored);
-  if (!may_still_lead(memory, lost_term_) ||
-      (of_stored != nullptr && of_stored >= memory.find(lost_term_))) {
+  const Term* of_stored = history.find(stored);
+  if (!may_still_lead(history, lost_term_) ||
+      (of_stored != nullptr && of_stored >= history.find(lost_term_))) {
     lost_term_ = 0;
   }
   roster_ = snapshot.roster;
@@ -83,16 +83,16 @@ std::optional<std::pair<TermId, std::int64_t>> PromiseKeeper::position_in(
 }
 
 Clearance PromiseKeeper::clearance(Instant now, const Snapshot& snapshot,
-                                   const Memory& memory) const {
+                                   const History& history) const {
   using Kind = Clearance::Kind;
   // While the leader's key is first in the queue, the queue alone stops others from leading.
   const auto has_lost_turn = [&](TermId term) { return term != 0 && !has_turn(snapshot, term); };
   const bool is_bound = now < promised_until_ && has_lost_turn(promised_term_) &&
-                        !has_stopped_leading(memory, promised_term_);
+                        !has_stopped_leading(history, promised_term_);
   if (is_bound) return {Kind::promised, promised_until_};
   if (has_lost_turn(lost_term_)) return {Kind::unlisted};
   if (!roster_ || roster_->peers.empty() || !has_lost_turn(roster_->term) ||
-      !may_still_lead(memory, roster_->term) || is_released(snapshot, *roster_)) {
+      !may_still_lead(history, roster_->term) || is_released(snapshot, *roster_)) {
     return {};
   }
   if (roster_->lists(self_)) {
@@ -102,9 +102,9 @@ Clearance PromiseKeeper::clearance(Instant now, const Snapshot& snapshot,
   return {has_listed_process(snapshot, *roster_) ? Kind::awaits_release : Kind::unlisted};
 }
 
-std::int64_t PromiseKeeper::roster_to_release(const Memory& memory) const {
+std::int64_t PromiseKeeper::roster_to_release(const History& history) const {
   if (!roster_ || !has_seen_end() || roster_->peers.empty() || !roster_->lists(self_)) return 0;
-  return may_still_lead(memory, roster_->term) ? roster_->id() : 0;
+  return may_still_lead(history, roster_->term) ? roster_->id() : 0;
 }
 
 Instant PromiseKeeper::release_at() const {

@@ -33,17 +33,17 @@ class PromiseKeeper {
   PromiseKeeper(Peer self, Instant started_at) : self_(std::move(self)), started_at_(started_at) {}
 
   // Call this with each snapshot, before anything is decided from that snapshot.
-  void observe(const Snapshot& snapshot, const Memory& memory);
+  void observe(const Snapshot& snapshot, const History& history);
   // Returns the reply to a new request from the leader to this process. Other bytes give nullopt.
   std::optional<Datagram> answer(Instant now, std::string_view bytes, bool reaches_cluster);
 
   // Decodes a message with the leader's term and replication position. Other bytes give nullopt.
   std::optional<std::pair<TermId, std::int64_t>> position_in(std::string_view bytes) const;
-  Clearance clearance(Instant now, const Snapshot& snapshot, const Memory& memory) const;
+  Clearance clearance(Instant now, const Snapshot& snapshot, const History& history) const;
   // Returns the id of the last leader's peer list if we are on that list, and the leader has lost
   // its key but might still lead. Otherwise returns 0. The caller publishes the id at release_at(),
   // to tell the other candidates that our promises not to lead have expired for good.
-  std::int64_t roster_to_release(const Memory& memory) const;
+  std::int64_t roster_to_release(const History& history) const;
   Instant release_at() const;
   Instant promised_until() const { return promised_until_; }
 

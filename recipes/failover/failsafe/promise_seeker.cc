@@ -139,12 +139,12 @@ std::vector<Datagram> PromiseSeeker::report_position(Instant now, std::int64_t p
 }
 
 void PromiseSeeker::on_answer(std::string_view bytes) {
-  const std::optional<FailsafeMessage> answer = FailsafeMessage::open(bytes, wanted_.secret);
-  if (!answer || answer->is_question() || !contacts_.contains(answer->run)) return;
-  Contact& contact = contacts_.at(answer->run);
-  contact.heard_at = std::max(contact.heard_at, answer->asked_at);
-  if (answer->kind != FailsafeMessage::Kind::promise || !is_on()) return;
-  contact.promised_at = std::max(contact.promised_at, answer->asked_at);
+  const std::optional<FailsafeMessage> response = FailsafeMessage::open(bytes, wanted_.secret);
+  if (!response || response->is_question() || !contacts_.contains(response->run)) return;
+  Contact& contact = contacts_.at(response->run);
+  contact.heard_at = std::max(contact.heard_at, response->asked_at);
+  if (response->kind != FailsafeMessage::Kind::promise || !is_on()) return;
+  contact.promised_at = std::max(contact.promised_at, response->asked_at);
   Instant all_since = contact.promised_at;
   for (const auto& [run, other] : contacts_) all_since = std::min(all_since, other.promised_at);
   if (all_since == Instant{}) return;

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "conclave/base/clock.h"
-#include "conclave/failover/stored/memory.h"
+#include "conclave/failover/stored/history.h"
 
 namespace conclave::election {
 

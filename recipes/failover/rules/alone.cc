@@ -20,10 +20,10 @@ bool has_unreplicated_writes(const Entry& entry) {
          commits_with_too_few(entry.notes, entry.copies);
 }
 
-bool is_asked_to_go_alone(const Snapshot& snapshot, const Memory& memory) {
-  const Term* asked = snapshot.alone ? memory.find(term_id(snapshot.alone->key)) : nullptr;
+bool is_asked_to_go_alone(const Snapshot& snapshot, const History& history) {
+  const Term* asked = snapshot.alone ? history.find(term_id(snapshot.alone->key)) : nullptr;
   if (asked == nullptr) return false;
-  return std::ranges::none_of(memory.terms, [asked](const Term& term) {
+  return std::ranges::none_of(history.terms, [asked](const Term& term) {
     return &term > asked && term.promoted && term.candidate != asked->candidate;
   });
 }
@@ -48,15 +48,15 @@ std::string candidate_ignoring_copies(const Snapshot& snapshot, const Entry& lea
   return found != known.end() ? (*found)->process.label : "";
 }
 
-std::int64_t count_replicas_at(const Snapshot& snapshot, const Memory& memory,
+std::int64_t count_replicas_at(const Snapshot& snapshot, const History& history,
                                std::int64_t position) {
-  const Term* last = memory.last_promoted();
+  const Term* last = history.last_promoted();
   return std::ranges::count_if(snapshot.records, [&](const auto& record) {
     const Entry* replica = snapshot.entry_of(record.first);
     if (replica == nullptr || last == nullptr || record.first == last->candidate) return false;
     const bool is_read = !replica->reading.is_missing && !replica->reading.is_outdated;
     return is_read && replica->position >= position && replica->reason != Reason::unhealthy &&
-           !replica->follow_runs() && has_followed_last_term(memory, *replica);
+           !replica->follow_runs() && has_followed_last_term(history, *replica);
   });
 }
 

@@ -19,7 +19,7 @@ bool has_unreplicated_writes(const Entry& entry);
 
 // Whether the stored request to go on alone still applies. A request lasts through further terms of
 // the leader that it was made to, and lapses when another candidate is promoted.
-bool is_asked_to_go_alone(const Snapshot& snapshot, const Memory& memory);
+bool is_asked_to_go_alone(const Snapshot& snapshot, const History& history);
 // Returns why the leader cannot go on alone, or "" if it can. The election must have a leader.
 std::string why_not_alone(const Snapshot& snapshot);
 // Returns the name of a candidate that could be promoted although it lacks the unreplicated writes
@@ -27,7 +27,7 @@ std::string why_not_alone(const Snapshot& snapshot);
 std::string candidate_ignoring_copies(const Snapshot& snapshot, const Entry& leader);
 
 // How many healthy replicas follow the present leader, and have reported at least `position`.
-std::int64_t count_replicas_at(const Snapshot& snapshot, const Memory& memory,
+std::int64_t count_replicas_at(const Snapshot& snapshot, const History& history,
                                std::int64_t position);
 
 }  // namespace conclave::election

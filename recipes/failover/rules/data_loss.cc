@@ -22,7 +22,7 @@ struct Evidence {
 };
 
 // Returns nullopt if the service's position cannot show a loss.
-std::optional<Evidence> evidence_at(Occasion occasion, const Memory& memory, const Entry& entry,
+std::optional<Evidence> evidence_at(Occasion occasion, const History& history, const Entry& entry,
                                     const Entry& keeper, const Rank& position_at_promotion) {
   const std::string& history = entry.provenance.history;
   const Rank fallen_from = entry.has_fallen_position() ? entry.highest_position : Rank();
@@ -35,15 +35,15 @@ std::optional<Evidence> evidence_at(Occasion occasion, const Memory& memory, con
     case Occasion::election_within_lag: {
       // The maximum lag judges a partial loss. If the last term began to count anew, 0 is no sign
       // of a loss, and an empty service is out of sync.
-      const Term* last = memory.last_promoted();
-      const bool had_data = last != nullptr && last->has_ended() && memory.leader_position() > 0;
+      const Term* last = history.last_promoted();
+      const bool had_data = last != nullptr && last->has_ended() && history.leader_position() > 0;
       if (history.empty() || !had_data || !last->new_history.empty()) return std::nullopt;
       return Evidence{};
     }
     case Occasion::resume:
       // Each fall is recorded during a pause, so a service that has not fallen has lost nothing.
       if (!fallen_from) return std::nullopt;
-      return Evidence{fallen_from, is_in_sync(memory, keeper)};
+      return Evidence{fallen_from, is_in_sync(history, keeper)};
     case Occasion::upgrade:
       // A false alarm only delays the rollout, so any server with data counts as a keeper.
       return Evidence{fallen_from, has_data(keeper)};
@@ -53,12 +53,12 @@ std::optional<Evidence> evidence_at(Occasion occasion, const Memory& memory, con
 
 // Returns the keeper that `counts` and has the most of the data that `entry` has lost, or null.
 template <class Predicate>
-const Entry* best_keeper(Occasion occasion, const Memory& memory,
+const Entry* best_keeper(Occasion occasion, const History& history,
                          const std::map<std::string, Entry>& records, const Entry& entry,
                          const Predicate& counts) {
   const Entry* best = nullptr;
   for (const Entry& record : std::views::values(records)) {
-    if (!has_lost_data_of(occasion, memory, entry, record) || !counts(record)) continue;
+    if (!has_lost_data_of(occasion, history, entry, record) || !counts(record)) continue;
     if (best == nullptr || record.position > best->position) best = &record;
   }
   return best;
@@ -70,12 +70,12 @@ bool is_ready_after_pause(const Snapshot& snapshot, const Entry& running) {
 
 // Returns the candidate whose data would be overwritten if `winner` led after the pause, or null.
 const Entry* keeper_at_risk(const Snapshot& snapshot, const Entry& winner) {
-  const Memory& memory = snapshot.memory;
+  const History& history = snapshot.history;
   const auto keeper_that = [&](const auto& counts) {
-    return best_keeper(Occasion::resume, memory, snapshot.records, winner, counts);
+    return best_keeper(Occasion::resume, history, snapshot.records, winner, counts);
   };
-  const Entry* in_sync = keeper_that([&](const Entry& one) { return is_in_sync(memory, one); });
-  const Term* last = memory.last_promoted();
+  const Entry* in_sync = keeper_that([&](const Entry& one) { return is_in_sync(history, one); });
+  const Term* last = history.last_promoted();
   if (in_sync != nullptr || winner.max_lag || last == nullptr) return in_sync;
   // Without a maximum lag, an emptied leader that nobody has followed is elected again, unless a
   // candidate with data can lead. If none can, look for one that was running in that leader's term.
@@ -87,7 +87,7 @@ const Entry* keeper_at_risk(const Snapshot& snapshot, const Entry& winner) {
 }
 
 std::string why_restore_would_be_undone(const Snapshot& snapshot) {
-  const std::optional<Pause>& pause = snapshot.memory.pause;
+  const std::optional<Pause>& pause = snapshot.history.pause;
   const Entry* leader = pause && !pause->key.empty() ? snapshot.holder_of(pause->key) : nullptr;
   if (leader == nullptr || !leader->pause.is_restored) return {};
   const std::string& value = leader->process.label;
@@ -99,26 +99,26 @@ std::string why_restore_would_be_undone(const Snapshot& snapshot) {
 
 }  // namespace
 
-bool exceeds_max_lag(const Memory& memory, const Rank& position, const Rank& max_lag) {
-  const Rank leaders = memory.leader_position();
+bool exceeds_max_lag(const History& history, const Rank& position, const Rank& max_lag) {
+  const Rank leaders = history.leader_position();
   return max_lag && leaders && position && lag_of(*position, *leaders) > *max_lag;
 }
 
-bool has_caught_up(const Memory& memory, const std::optional<Entry>& successor,
+bool has_caught_up(const History& history, const std::optional<Entry>& successor,
                    const Rank& final_position) {
   if (!final_position || !successor || successor->reading.is_outdated ||
       successor->reading.is_missing)
     return false;
   const Rank reached = successor->candidate.empty() ? successor->rank : successor->position;
-  return reached >= final_position && has_followed_last_term(memory, *successor);
+  return reached >= final_position && has_followed_last_term(history, *successor);
 }
 
-bool has_lost_data_of(Occasion occasion, const Memory& memory, const Entry& entry,
+bool has_lost_data_of(Occasion occasion, const History& history, const Entry& entry,
                       const Entry& keeper, const Rank& position_at_promotion) {
   if (keeper.candidate == entry.candidate || !entry.position || keeper.position <= entry.position) {
     return false;
   }
-  const auto known = evidence_at(occasion, memory, entry, keeper, position_at_promotion);
+  const auto known = evidence_at(occasion, history, entry, keeper, position_at_promotion);
   if (!known) return false;
   // A position counts only the writes since replication began. An empty service also lacks the
   // data from before, so it lacks data of any keeper, in whatever history.
@@ -126,27 +126,27 @@ bool has_lost_data_of(Occasion occasion, const Memory& memory, const Entry& entr
   return is_emptied || (entry.position < known->had && known->is_comparable);
 }
 
-const Entry* keeper_of_lost_data(Occasion occasion, const Memory& memory,
+const Entry* keeper_of_lost_data(Occasion occasion, const History& history,
                                  const std::map<std::string, Entry>& records, const Entry& entry) {
-  return best_keeper(occasion, memory, records, entry, [](const Entry&) { return true; });
+  return best_keeper(occasion, history, records, entry, [](const Entry&) { return true; });
 }
 
-bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, Entry>& records,
+bool paused_leader_lacks_data(const History& history, const std::map<std::string, Entry>& records,
                               const PausedLeader& leader) {
   if (leader.entry.has_fallen_position() && leader.entry.copies != 0) return true;
-  if (keeper_of_lost_data(Occasion::resume, memory, records, leader.entry) != nullptr) return true;
+  if (keeper_of_lost_data(Occasion::resume, history, records, leader.entry) != nullptr) return true;
   // The number that a service reports is either a replication position or a fixed priority. It
   // measures data only if --max-lag is set, or if it has been seen to change.
   const bool is_position = leader.has_max_lag || leader.position_moves;
   return is_position && leader.position < leader.best_follower;
 }
 
-bool is_only_writer(const std::map<std::string, Entry>& records, const Memory& memory,
+bool is_only_writer(const std::map<std::string, Entry>& records, const History& history,
                     const Entry& leader) {
   return leader.provenance.is_own && std::ranges::none_of(records, [&](const auto& record) {
            const Entry& other = record.second;
            return other.candidate != leader.candidate && other.provenance.is_own &&
-                  has_followed_last_term(memory, other);
+                  has_followed_last_term(history, other);
          });
 }
 
@@ -154,7 +154,7 @@ std::string why_data_would_be_lost(const Snapshot& snapshot) {
   if (std::string why = why_restore_would_be_undone(snapshot); !why.empty()) return why;
   const Entry* best = nullptr;
   for (const Entry* entry : snapshot.running()) {
-    if (!is_ready_after_pause(snapshot, *entry) || !is_in_sync(snapshot.memory, *entry)) continue;
+    if (!is_ready_after_pause(snapshot, *entry) || !is_in_sync(snapshot.history, *entry)) continue;
     if (best == nullptr || entry->position > best->position) best = entry;
   }
   if (best == nullptr) return {};
@@ -171,7 +171,7 @@ std::string why_data_would_be_lost(const Snapshot& snapshot) {
          (best->max_lag ? "; if nobody leads then, use --hand-over VALUE --force" : "");
 }
 
-void find_disputes(Memory& merged, const Memory& stored, std::int64_t max_lag) {
+void find_disputes(History& merged, const History& stored, std::int64_t max_lag) {
   std::vector<Term>& terms = merged.terms;
   const auto is_stored = [&](const Term& term) { return stored.find(term.id) != nullptr; };
   const auto lost = std::find_if(terms.rbegin(), terms.rend(), [&](const Term& term) {
@@ -180,7 +180,7 @@ void find_disputes(Memory& merged, const Memory& stored, std::int64_t max_lag) {
   if (lost == terms.rend()) return;
   // The store keeps only the newest terms. If its list is full, older terms were dropped on
   // purpose, and their absence is no sign of a restore.
-  if (stored.terms.size() >= Memory::kTermsMax && std::none_of(lost, terms.rend(), is_stored))
+  if (stored.terms.size() >= History::kTermsMax && std::none_of(lost, terms.rend(), is_stored))
     return;
   bool is_behind = false;
   for (auto term = lost.base(); term != terms.end(); ++term) {

@@ -13,11 +13,11 @@ namespace conclave::election {
 // paused failover is resumed, and after the store is restored from a backup.
 
 // Whether `position` is more than `max_lag` below the position of the current or last leader.
-bool exceeds_max_lag(const Memory& memory, const Rank& position, const Rank& max_lag);
+bool exceeds_max_lag(const History& history, const Rank& position, const Rank& max_lag);
 
 // Whether the successor has followed the demoted leader, and has reached that leader's final
 // position. A successor without a status, such as etcdctl, reports no position, so it never has.
-bool has_caught_up(const Memory& memory, const std::optional<Entry>& successor,
+bool has_caught_up(const History& history, const std::optional<Entry>& successor,
                    const Rank& final_position);
 
 // The moments at which Conclave asks whether a service has lost data. They differ in what is known
@@ -32,10 +32,10 @@ enum class Occasion : std::uint8_t {
 // Whether the service of `entry` has lost data that the service of `keeper` still has. That is so
 // if the keeper is ahead, and the service is empty or has fallen below a position that it has had.
 // Only Occasion::re_election uses `position_at_promotion`, which is empty if it is unknown.
-bool has_lost_data_of(Occasion occasion, const Memory& memory, const Entry& entry,
+bool has_lost_data_of(Occasion occasion, const History& history, const Entry& entry,
                       const Entry& keeper, const Rank& position_at_promotion = {});
 // Of the candidates for which that is true, running or not, returns the one with the most data.
-const Entry* keeper_of_lost_data(Occasion occasion, const Memory& memory,
+const Entry* keeper_of_lost_data(Occasion occasion, const History& history,
                                  const std::map<std::string, Entry>& records, const Entry& entry);
 
 // Describes a leader at the moment when an operator resumes failover. Its service has stayed
@@ -50,13 +50,13 @@ struct PausedLeader {
 };
 // Whether the service that stayed promoted while failover was paused must not go on leading,
 // because it has lost data, or because a follower has writes that it lacks.
-bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, Entry>& records,
+bool paused_leader_lacks_data(const History& history, const std::map<std::string, Entry>& records,
                               const PausedLeader& leader);
 
 // Whether the leader's service reports that it wrote its data itself, and no follower reports the
 // same. A service that reports this keeps its data across a restart. So if the leader's position
 // has dropped while failover was paused, an operator must have restored a backup on it.
-bool is_only_writer(const std::map<std::string, Entry>& records, const Memory& memory,
+bool is_only_writer(const std::map<std::string, Entry>& records, const History& history,
                     const Entry& leader);
 
 // Returns why failover must stay paused, or "" if it is safe to resume. After resuming, all
@@ -69,6 +69,6 @@ std::string why_data_would_be_lost(const Snapshot& snapshot);
 // leader that, when elected, was more than `max_lag` behind a forgotten leader. It marks the stale
 // leader's term and all later terms as disputed. `merged` holds the terms in `stored` plus the
 // terms that this process remembers.
-void find_disputes(Memory& merged, const Memory& stored, std::int64_t max_lag);
+void find_disputes(History& merged, const History& stored, std::int64_t max_lag);
 
 }  // namespace conclave::election

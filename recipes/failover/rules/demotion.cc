@@ -17,13 +17,13 @@ bool demotion_blocks_failover(const Entry& entry) {
   return entry.reason == Reason::demotion_fails && !is_fenced && !is_asynchronous(entry);
 }
 
-const Entry* undemoted_leader(const Memory& memory, const std::map<std::string, Entry>& records) {
+const Entry* undemoted_leader(const History& history, const std::map<std::string, Entry>& records) {
   // A promotion that has failed may have been half done, so its term counts too.
-  for (const Term& term : std::views::reverse(memory.terms)) {
+  for (const Term& term : std::views::reverse(history.terms)) {
     const auto record = records.find(term.candidate);
     // Nobody has followed such a term, so its service cannot get the copies that a write needs.
     if (!term.promoted && record != records.end() && record->second.copies >= 2) continue;
-    if (term.has_ended() && memory.awaits_demotion(term) && record != records.end() &&
+    if (term.has_ended() && history.awaits_demotion(term) && record != records.end() &&
         demotion_blocks_failover(record->second)) {
       return &record->second;
     }

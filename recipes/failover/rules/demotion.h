@@ -4,7 +4,7 @@
 #include <string>
 
 #include "conclave/failover/stored/entries.h"
-#include "conclave/failover/stored/memory.h"
+#include "conclave/failover/stored/history.h"
 
 namespace conclave::election {
 
@@ -24,6 +24,6 @@ bool demotion_blocks_failover(const Entry& entry);
 
 // Returns the record of a candidate whose term has ended, and whose demotion blocks the failover.
 // Returns null if there is none. Terms from before the last promotion do not count.
-const Entry* undemoted_leader(const Memory& memory, const std::map<std::string, Entry>& records);
+const Entry* undemoted_leader(const History& history, const std::map<std::string, Entry>& records);
 
 }  // namespace conclave::election

@@ -7,7 +7,7 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/failover/stored/entries.h"
-#include "conclave/failover/stored/memory.h"
+#include "conclave/failover/stored/history.h"
 
 namespace conclave::election {
 

@@ -14,39 +14,39 @@ namespace {
 using DrainKind = DrainVerdict::Kind;
 
 // The checks are stricter than for a manual hand-over, since no operator is there to see a warning.
-bool can_take_over(const Memory& memory, const Entry& leader, const Entry& entry) {
-  return !entry.is_drained && entry.current_rank() && has_followed_last_term(memory, entry) &&
+bool can_take_over(const History& history, const Entry& leader, const Entry& entry) {
+  return !entry.is_drained && entry.current_rank() && has_followed_last_term(history, entry) &&
          !entry.follow_runs() && (!leader.max_lag || entry.settings.rank_changes);
 }
 
 // The candidate that a rollout has drained last is done, so it need not hand over again. That
 // counts for more than the position of a replica that has caught up, but not for more than a
 // priority.
-const Place* successor_for_drain(const Snapshot& snapshot, const Memory& memory,
+const Place* successor_for_drain(const Snapshot& snapshot, const History& history,
                                  const Entry& leader) {
   const auto merit = [&](const Entry& entry) {
     const bool has_caught_up = entry.settings.rank_changes && entry.provenance.replay_lag == 0 &&
-                               likely_position(memory, entry) >= memory.leader_position();
+                               likely_position(history, entry) >= history.leader_position();
     return std::tuple(!entry.notes.is_last_resort, has_caught_up ? entry.last_drain : 0,
-                      Ranking::of(memory, ranked_by_replay(entry)), entry.last_drain);
+                      Ranking::of(history, ranked_by_replay(entry)), entry.last_drain);
   };
   const Place* best = nullptr;
   for (std::size_t i = 1; i < snapshot.queue.size() && snapshot.queue[i].entry; ++i) {
     const Entry& entry = snapshot.queue[i].entry.value();
-    if (!can_lead(snapshot, entry, When::now) || !can_take_over(memory, leader, entry)) continue;
+    if (!can_lead(snapshot, entry, When::now) || !can_take_over(history, leader, entry)) continue;
     if (best == nullptr || merit(entry) > merit(best->entry.value())) best = &snapshot.queue[i];
   }
   return best;
 }
 
 // Whether the candidate will become able to take over without an operator's help.
-bool is_getting_ready(const Snapshot& snapshot, const Memory& memory, const Entry& entry) {
+bool is_getting_ready(const Snapshot& snapshot, const History& history, const Entry& entry) {
   if (entry.is_drained || entry.follow_fails() || !can_lead(snapshot, entry, When::ever))
     return false;
   if (entry.follow_runs() || entry.in_first_ttl || entry.reason == Reason::behind) return true;
   if (!can_lead(snapshot, entry, When::if_forced)) return false;
   const bool is_entering = entry.reason == Reason::none && snapshot.place_of(entry.key) == nullptr;
-  return is_entering || entry.reading.is_outdated || !has_followed_last_term(memory, entry);
+  return is_entering || entry.reading.is_outdated || !has_followed_last_term(history, entry);
 }
 
 std::string why_cancelled(const Signal& request) {
@@ -69,11 +69,11 @@ const Drain* drain_of_head(const Snapshot& snapshot) {
   return leader != nullptr ? snapshot.drain_of(*leader) : nullptr;
 }
 
-DrainVerdict decide_drain(const Snapshot& snapshot, const Memory& memory) {
+DrainVerdict decide_drain(const Snapshot& snapshot, const History& history) {
   const Drain* drain = drain_of_head(snapshot);
   if (drain == nullptr) return {};
   const Entry& leader = *entry_of_head(snapshot);
-  if (memory.pause) return {DrainKind::stay, "the election is paused"};
+  if (history.pause) return {DrainKind::stay, "the election is paused"};
   if (!leader.settings.yields_to_drain) {
     return {DrainKind::stay, "its candidate lacks --stay"};
   }
@@ -87,23 +87,23 @@ DrainVerdict decide_drain(const Snapshot& snapshot, const Memory& memory) {
   if (!snapshot.ready) return {DrainKind::wait, "its role is changing"};
   const bool is_overruled = snapshot.ready->despite_drain == drain->revision;
   if (is_overruled) return {DrainKind::stay, "an operator has chosen it during the drain"};
-  if (const Place* successor = successor_for_drain(snapshot, memory, leader)) {
+  if (const Place* successor = successor_for_drain(snapshot, history, leader)) {
     return {DrainKind::hand_over, "a hand-over is under way", successor};
   }
   for (const Entry* entry : snapshot.running()) {
-    if (is_getting_ready(snapshot, memory, *entry)) {
+    if (is_getting_ready(snapshot, history, *entry)) {
       return {DrainKind::wait, entry->process.label + " is not ready to take over yet"};
     }
   }
   return {DrainKind::stay, "no other candidate could take over"};
 }
 
-const Place* relief_for_last_resort(const Snapshot& snapshot, const Memory& memory) {
+const Place* relief_for_last_resort(const Snapshot& snapshot, const History& history) {
   const Entry* leader = entry_of_head(snapshot);
   if (leader == nullptr || !leader->notes.is_last_resort || !leader->settings.yields_to_drain) {
     return nullptr;
   }
-  if (memory.pause || !snapshot.ready || snapshot.ready->by_operator || snapshot.request) {
+  if (history.pause || !snapshot.ready || snapshot.ready->by_operator || snapshot.request) {
     return nullptr;
   }
   // Without a number of copies, `last-resort` may only ask for another leader. A hand-over is safe
@@ -112,19 +112,19 @@ const Place* relief_for_last_resort(const Snapshot& snapshot, const Memory& memo
   const bool is_alone =
       has_unreplicated_writes(*leader) || commits_with_too_few(leader->notes, leader->copies);
   if (knows_copies && is_alone) return nullptr;
-  const Place* successor = successor_for_drain(snapshot, memory, *leader);
+  const Place* successor = successor_for_drain(snapshot, history, *leader);
   if (successor == nullptr || successor->entry.value().notes.is_last_resort) return nullptr;
   return successor;
 }
 
 DrainVerdict decide_drain_of(const std::string& candidate, const Snapshot& snapshot,
-                             const Memory& memory) {
+                             const History& history) {
   const auto own = snapshot.drains.find(candidate);
   if (own == snapshot.drains.end() || snapshot.head() == nullptr) return {};
-  if (drain_of_head(snapshot) == &own->second) return decide_drain(snapshot, memory);
+  if (drain_of_head(snapshot) == &own->second) return decide_drain(snapshot, history);
   // The candidate does not lead now, but a leader change that is under way could still elect it.
   const bool is_open = snapshot.acting_leader() == nullptr || snapshot.pending_request() != nullptr;
-  if (is_open && !memory.pause) return {DrainKind::wait, "a hand-over is under way"};
+  if (is_open && !history.pause) return {DrainKind::wait, "a hand-over is under way"};
   return {};
 }
 

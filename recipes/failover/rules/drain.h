@@ -23,15 +23,15 @@ struct DrainVerdict {
   const Place* successor = nullptr;
 };
 
-DrainVerdict decide_drain(const Snapshot& snapshot, const Memory& memory);
+DrainVerdict decide_drain(const Snapshot& snapshot, const History& history);
 // Tells a rollout, which wants to take the host of `candidate` out of service, whether to keep
 // waiting for that candidate to give up the leadership. Kind::none means that the wait is over.
 DrainVerdict decide_drain_of(const std::string& candidate, const Snapshot& snapshot,
-                             const Memory& memory);
+                             const History& history);
 
 // The candidate to which a leader should hand over if it was elected as a last resort, or null. The
 // leader tries that once. It stays if an operator has chosen it, or if it has unreplicated writes.
-const Place* relief_for_last_resort(const Snapshot& snapshot, const Memory& memory);
+const Place* relief_for_last_resort(const Snapshot& snapshot, const History& history);
 
 // Non-null if a rollout wants the host of the first candidate in the queue out of service.
 const Drain* drain_of_head(const Snapshot& snapshot);

@@ -15,7 +15,7 @@ bool judges_positions(const Snapshot& snapshot) {
   const Place* leader = snapshot.acting_leader();
   if (leader != nullptr && leader->entry) return has_position(&*leader->entry);
   const bool is_one_running = std::ranges::any_of(snapshot.running(), has_position);
-  const Term* last = snapshot.memory.last_promoted();
+  const Term* last = snapshot.history.last_promoted();
   if (last == nullptr) return is_one_running;
   const auto record = snapshot.records.find(last->candidate);
   if (record == snapshot.records.end()) return is_one_running && !last->candidate.empty();

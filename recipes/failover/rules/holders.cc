@@ -29,12 +29,12 @@ bool may_have_writes_of(const Term& term, const Entry& entry) {
 
 }  // namespace
 
-Holders::Holders(const Memory& memory, const std::map<std::string, Entry>& records,
+Holders::Holders(const History& history, const std::map<std::string, Entry>& records,
                  std::int64_t copies)
-    : memory_(memory), records_(records), copies_(copies) {
+    : history_(history), records_(records), copies_(copies) {
   CONCLAVE_CHECK(copies > 0, "holders are counted only for a candidate that knows the copies");
   std::set<TermId> terms;  // `term` and all later terms
-  for (const Term& term : std::views::reverse(memory.terms)) {
+  for (const Term& term : std::views::reverse(history.terms)) {
     terms.insert(term.id);
     if (!term.promoted) {
       leaders_.insert(term.candidate);
@@ -61,7 +61,7 @@ Holders::Holders(const Memory& memory, const std::map<std::string, Entry>& recor
 // replica's `elect` process missed the re-election.
 void Holders::add_earlier_terms_of_same_leader() {
   const Term* later = deciding_;
-  for (const Term& term : std::views::reverse(memory_.terms)) {
+  for (const Term& term : std::views::reverse(history_.terms)) {
     if (&term >= deciding_ || !term.promoted) continue;
     if (term.candidate != later->candidate || !later->chosen_at) return;
     if (later->chosen_at < term.position || !later->new_history.empty()) return;
@@ -84,7 +84,7 @@ bool Holders::includes(const Entry& entry) const {
 }
 
 bool Holders::shares_history(const Entry& entry) const {
-  if (deciding_ != nullptr && is_of_other_history(*memory_.last_promoted(), entry)) return false;
+  if (deciding_ != nullptr && is_of_other_history(*history_.last_promoted(), entry)) return false;
   return deciding_ == nullptr || !entry.settings.must_follow ||
          terms_of_history_.contains(entry.synced) || promoted_leaders_.contains(entry.candidate);
 }
@@ -95,7 +95,7 @@ bool Holders::has_comparable_position(const Entry& entry) const {
   if (!shares_history(entry)) return false;
   if (deciding_ == nullptr || !entry.settings.must_follow) return true;
   if (promoted_leaders_.contains(entry.candidate)) return true;
-  for (const Term& term : std::views::reverse(memory_.terms)) {
+  for (const Term& term : std::views::reverse(history_.terms)) {
     if (term.id == entry.synced) break;
     const bool is_between = &term < deciding_ && term.candidate != deciding_->candidate;
     if (is_between && may_have_writes_of(term, entry)) return false;
@@ -108,7 +108,7 @@ bool Holders::has_comparable_position(const Entry& entry) const {
 // apply to the winner itself.
 bool Holders::has_reported(const Entry& entry) const {
   if (!entry.follower.is_detached) return false;
-  for (const Term& term : std::views::reverse(memory_.terms)) {
+  for (const Term& term : std::views::reverse(history_.terms)) {
     if (term.id == entry.reading.after_term) return true;
     if (term.promoted || term.candidate == entry.candidate) return false;
   }
@@ -134,7 +134,7 @@ bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   // If the data of `holder` has diverged from the last leader's, positions cannot be compared. Then
   // assume that `holder` has writes that `own` lacks if `holder` led or followed in the last term
   // that might have acknowledged a write, unless `own` has all of that term's writes.
-  if (is_of_other_history(*memory_.last_promoted(), holder)) {
+  if (is_of_other_history(*history_.last_promoted(), holder)) {
     return !has_all && (holder.synced == deciding_->id || holder.candidate == deciding_->candidate);
   }
   // A replica that has begun, but not finished, switching to the new leader may have discarded its
@@ -170,7 +170,7 @@ bool Holders::may_have_led_alone(const Term& term) const {
 }
 
 const Entry* Holders::lone_leader_ahead_of(const Entry& own) const {
-  for (const Term& term : std::views::reverse(memory_.terms)) {
+  for (const Term& term : std::views::reverse(history_.terms)) {
     if (may_have_led_alone(term)) {
       if (term.candidate == own.candidate) return own.has_fallen_position() ? &own : nullptr;
       const Entry& leader = records_.at(term.candidate);
@@ -193,7 +193,7 @@ bool Holders::is_current(const Entry* running) const {
 }
 
 bool Holders::has_successor(const Snapshot& snapshot) const {
-  const Term* last = memory_.last_promoted();
+  const Term* last = history_.last_promoted();
   if (is_copies_overruled(snapshot)) return true;
   if (last == nullptr || may_have_led_alone(*last)) return false;
   // Counts the candidates whose position would be unknown after the leader failed, starting with
@@ -218,7 +218,7 @@ std::int64_t Holders::count_replacements(const Snapshot& snapshot, const Entry& 
   return std::ranges::count_if(records_, [&](const auto& record) {
     const Entry* running = snapshot.entry_of(record.first);
     return is_current(running) &&
-           (!is_comparable || likely_position(memory_, *running) >= absent.position);
+           (!is_comparable || likely_position(history_, *running) >= absent.position);
   });
 }
 
@@ -250,7 +250,7 @@ Result<const Entry*> source_of_limits(const Snapshot& snapshot, const Entry* lea
 }
 
 bool is_copies_overruled(const Snapshot& snapshot) {
-  if (snapshot.memory.pause) return false;
+  if (snapshot.history.pause) return false;
   const auto overrules = [&](const Entry& entry) {
     return entry.copies == 0 && can_lead(snapshot, entry, When::now);
   };

@@ -28,7 +28,7 @@ inline constexpr std::string_view kAnyUpstream = "?";
 class Holders {
  public:
   // `memory` and `records` must outlive this object.
-  Holders(const Memory& memory, const std::map<std::string, Entry>& records, std::int64_t copies);
+  Holders(const History& history, const std::map<std::string, Entry>& records, std::int64_t copies);
 
   // The last term that may have acknowledged a write. Null if no leader has been promoted yet.
   const Term* deciding_term() const { return deciding_; }
@@ -64,7 +64,7 @@ class Holders {
   bool may_have_led_alone(const Term& term) const;
   bool is_current(const Entry* running) const;
 
-  const Memory& memory_;
+  const History& history_;
   const std::map<std::string, Entry>& records_;
   std::int64_t copies_;
   const Term* deciding_ = nullptr;

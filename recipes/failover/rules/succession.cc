@@ -46,12 +46,12 @@ const Place* obstacle_before(const Snapshot& snapshot, std::string_view key) {
   return nullptr;
 }
 
-bool has_followed_last_term(const Memory& memory, const Entry& entry) {
-  const Term* last = memory.last_promoted();
+bool has_followed_last_term(const History& history, const Entry& entry) {
+  const Term* last = history.last_promoted();
   if (last != nullptr && is_of_other_history(*last, entry)) return false;
   if (!entry.settings.must_follow || last == nullptr || entry.synced == last->id) return true;
   // If the leader was re-elected without a demotion, having synced in its earlier term is enough.
-  for (const Term* term = last; term != memory.terms.data(); --term) {
+  for (const Term* term = last; term != history.terms.data(); --term) {
     if (term[-1].why_ended() != TermEnd::re_elected || term[-1].candidate != last->candidate) break;
     if (entry.synced == term[-1].id) return true;
   }
@@ -62,47 +62,47 @@ bool has_followed_last_term(const Memory& memory, const Entry& entry) {
              : last->candidate == entry.candidate;
 }
 
-bool is_in_sync(const Memory& memory, const Entry& entry) {
-  if (has_followed_last_term(memory, entry)) return true;
-  const Term* last = memory.last_promoted();
+bool is_in_sync(const History& history, const Entry& entry) {
+  if (has_followed_last_term(history, entry)) return true;
+  const Term* last = history.last_promoted();
   if (last->has_ended() || entry.failed == last->id) return false;
   if (entry.synced == last->id) return true;
-  const Term* before = memory.last_promoted(1);
+  const Term* before = history.last_promoted(1);
   return entry.synced == (before != nullptr ? before->id : kBeforeAnyTerm) &&
          (before == nullptr || before->candidate != entry.candidate);
 }
 
-Rank likely_position(const Memory& memory, const Entry& entry) {
-  if (!entry.follower.keeps_up || !has_followed_last_term(memory, entry)) return entry.position;
-  return std::max(entry.position, memory.leader_position());
+Rank likely_position(const History& history, const Entry& entry) {
+  if (!entry.follower.keeps_up || !has_followed_last_term(history, entry)) return entry.position;
+  return std::max(entry.position, history.leader_position());
 }
 
-Ranking Ranking::of(const Memory& memory, const Entry& entry) {
+Ranking Ranking::of(const History& history, const Entry& entry) {
   Rank rank = entry.current_rank();
-  if (rank && entry.follower.keeps_up && memory.vacant_after() == 0)
-    rank = likely_position(memory, entry);
+  if (rank && entry.follower.keeps_up && history.vacant_after() == 0)
+    rank = likely_position(history, entry);
   // If a rollout is taking the candidate's host out of service, a fixed priority drops to the
   // lowest. A replication position is kept, because that candidate may have the most data.
   if (entry.is_drained && rank && !entry.settings.rank_changes)
     rank = std::numeric_limits<std::int64_t>::min();
-  return {is_in_sync(memory, entry), rank, !entry.is_drained && !entry.notes.is_last_resort,
+  return {is_in_sync(history, entry), rank, !entry.is_drained && !entry.notes.is_last_resort,
           !entry.follow_runs(), -entry.provenance.replay_lag};
 }
 
-const Place* better_than(const Snapshot& snapshot, const Memory& memory,
+const Place* better_than(const Snapshot& snapshot, const History& history,
                          std::optional<Ranking> ranking) {
   const Place* best = nullptr;
   for (std::size_t i = 1; i < snapshot.queue.size() && is_native(snapshot.queue[i]); ++i) {
     const std::optional<Entry>& entry = snapshot.queue[i].entry;
     if (!entry || !can_lead(snapshot, *entry, When::now)) continue;
-    if (Ranking::of(memory, *entry) <= ranking) continue;
+    if (Ranking::of(history, *entry) <= ranking) continue;
     best = &snapshot.queue[i];
-    ranking = Ranking::of(memory, *entry);
+    ranking = Ranking::of(history, *entry);
   }
   return best;
 }
 
-const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memory) {
+const Place* successor_of_step_down(const Snapshot& snapshot, const History& history) {
   Snapshot in_service = snapshot;
   std::erase_if(in_service.queue, [&snapshot](const Place& place) {
     if (!place.entry || snapshot.is_head(place.kv.key)) return false;
@@ -114,10 +114,10 @@ const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memo
   Snapshot preferred = in_service;
   std::erase_if(preferred.queue, [&](const Place& place) {
     return place.entry && !snapshot.is_head(place.kv.key) &&
-           (place.entry->notes.is_last_resort || !is_in_sync(memory, *place.entry));
+           (place.entry->notes.is_last_resort || !is_in_sync(history, *place.entry));
   });
-  const Place* best = better_than(preferred, memory, kAnyRanking);
-  if (best == nullptr) best = better_than(in_service, memory, kAnyRanking);
+  const Place* best = better_than(preferred, history, kAnyRanking);
+  if (best == nullptr) best = better_than(in_service, history, kAnyRanking);
   // A lock is no successor. The hand-over then fails, and names the lock as what is in its way.
   if (best == nullptr && !snapshot.records.empty()) {
     std::erase_if(in_service.queue, [&snapshot](const Place& place) {
@@ -187,8 +187,7 @@ std::optional<Signal> Preemption::consider(Instant now, const Snapshot& snapshot
   const bool changing = own->entry->settings.rank_changes || leader->entry->settings.rank_changes;
   const std::int64_t round = (was_stable_ ? 0 : snapshot.ready->round) + (changing ? 1 : 0);
   if (round > kRoundsMax) return std::nullopt;
-  const Instant due =
-      higher_since_.value() + std::max(penalty_, changing ? patience_ : Duration(0));
+  const Instant due = higher_since_.value() + std::max(penalty_, changing ? timeout_ : Duration(0));
   if (now >= due) return Signal{.round = round};
   ask_at_ = due;
   return std::nullopt;

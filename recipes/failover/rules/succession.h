@@ -19,15 +19,15 @@ const Place* obstacle_before(const Snapshot& snapshot, std::string_view key);
 
 // Whether the candidate is the last promoted leader, or has synced with it by running its
 // --on-follower hook. A candidate without that hook has nothing to sync, and always counts.
-bool has_followed_last_term(const Memory& memory, const Entry& entry);
+bool has_followed_last_term(const History& history, const Entry& entry);
 // Whether the candidate has synced with the most recently promoted leader. While that leader is
 // still in office, a candidate that synced with the leader before also counts, unless the candidate
 // has tried to follow the new leader and failed.
-bool is_in_sync(const Memory& memory, const Entry& entry);
+bool is_in_sync(const History& history, const Entry& entry);
 
 // Estimates the candidate's replication position. A follower that is keeping up publishes its
 // position rarely, to save writes, so it is assumed to have reached the last leader's.
-Rank likely_position(const Memory& memory, const Entry& entry);
+Rank likely_position(const History& history, const Entry& entry);
 
 // Orders candidates: the candidate with the greater Ranking leads.
 struct Ranking {
@@ -40,7 +40,7 @@ struct Ranking {
   // The replay lag with a minus sign, so that the candidate with less to replay is greater.
   std::int64_t negated_replay_lag = 0;
 
-  static Ranking of(const Memory& memory, const Entry& entry);
+  static Ranking of(const History& history, const Entry& entry);
   friend auto operator<=>(const Ranking&, const Ranking&) = default;
 };
 // Compares below the ranking of every candidate.
@@ -48,11 +48,11 @@ inline constexpr std::optional<Ranking> kAnyRanking;
 
 // Returns the best waiting candidate that outranks `ranking` and could take over, or null. Of equal
 // candidates, the one that is earlier in the queue wins.
-const Place* better_than(const Snapshot& snapshot, const Memory& memory,
+const Place* better_than(const Snapshot& snapshot, const History& history,
                          std::optional<Ranking> ranking);
 // The successor in the queue that has applied the most data, or null. Skips hosts that a rollout is
 // taking out of service.
-const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memory);
+const Place* successor_of_step_down(const Snapshot& snapshot, const History& history);
 
 // Asks the leader to hand over. The transaction fails if the leader or the successor has left the
 // queue, or if another request was made since the snapshot.
@@ -77,7 +77,7 @@ class Preemption {
   static constexpr Duration kStablePeriod = std::chrono::minutes(10);
 
   // A priority that can change must exceed the leader's for `patience` before we ask to take over.
-  explicit Preemption(Duration patience) : patience_(patience) {}
+  explicit Preemption(Duration timeout) : timeout_(timeout) {}
 
   // Returns the request to send now, if any. `key` is this candidate's key in the queue.
   std::optional<Signal> consider(Instant now, const Snapshot& snapshot, const std::string& key);
@@ -91,7 +91,7 @@ class Preemption {
   void on_term_lost(Instant now);
 
  private:
-  Duration patience_;
+  Duration timeout_;
   Backoff penalties_{std::chrono::seconds(2), kStablePeriod};
   Duration penalty_{};
   bool barred_ = false;

@@ -36,8 +36,8 @@ Verdict wait_for(Reason reason, const Entry* other = nullptr, Instant until = In
   return {Verdict::Kind::wait, reason, other != nullptr ? other->process.label : "", until};
 }
 
-bool is_last_leader(const Memory& memory, const Entry& entry) {
-  const Term* last = memory.last_promoted();
+bool is_last_leader(const History& history, const Entry& entry) {
+  const Term* last = history.last_promoted();
   return last != nullptr && last->candidate == entry.candidate;
 }
 
@@ -49,8 +49,8 @@ bool is_forced(const Situation& at) {
 }
 
 // Whether the candidate led the latest term, stepped down cleanly, and has lost no data since.
-bool has_all_of_last_term(const Memory& memory, const Entry& own) {
-  const Term& last = memory.terms.back();
+bool has_all_of_last_term(const History& history, const Entry& own) {
+  const Term& last = history.terms.back();
   const bool was_orderly =
       last.why_ended() == TermEnd::quit || last.why_ended() == TermEnd::hand_over;
   return last.candidate == own.candidate && last.promoted && last.demoted && was_orderly &&
@@ -63,13 +63,13 @@ bool has_all_of_last_term(const Memory& memory, const Entry& own) {
 bool has_all_of_lone_term(const Situation& at) {
   const auto record = at.records.find(at.own.candidate);
   return record != at.records.end() && has_unreplicated_writes(record->second) &&
-         at.memory.terms.back().candidate == at.own.candidate &&
-         is_last_leader(at.memory, at.own) && at.own.position >= at.memory.leader_position();
+         at.history.terms.back().candidate == at.own.candidate &&
+         is_last_leader(at.history, at.own) && at.own.position >= at.history.leader_position();
 }
 
 // With --copies, a candidate leads only if it is certain to have every acknowledged write.
 std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& holders) {
-  if (at.memory.vacant_after() == 0 || holders.deciding_term() == nullptr) return std::nullopt;
+  if (at.history.vacant_after() == 0 || holders.deciding_term() == nullptr) return std::nullopt;
   // In a hand-over, the demoted leader has already checked that its successor has everything.
   const std::optional<Signal>& given = at.snapshot->given;
   if (given && given->has_caught_up && at.snapshot->is_head(at.queue_key)) return std::nullopt;
@@ -77,7 +77,7 @@ std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& h
   if (const Entry* leader = holders.lone_leader_ahead_of(at.own)) {
     return stay_out(Reason::may_lack_writes, leader);
   }
-  if (has_all_of_last_term(at.memory, at.own) || has_all_of_lone_term(at)) {
+  if (has_all_of_last_term(at.history, at.own) || has_all_of_lone_term(at)) {
     return std::nullopt;
   }
   const std::vector<std::string> doubts = holders.possibly_ahead_of(at.own);
@@ -88,7 +88,7 @@ std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& h
 // A service that has restarted empty can be within the maximum lag, although it lacks everything.
 std::optional<Verdict> objection_to_empty_service(const Situation& at) {
   const Entry* keeper =
-      keeper_of_lost_data(Occasion::election_within_lag, at.memory, at.records, at.own);
+      keeper_of_lost_data(Occasion::election_within_lag, at.history, at.records, at.own);
   if (keeper == nullptr) return std::nullopt;
   return stay_out(Reason::may_lack_writes, keeper);
 }
@@ -96,14 +96,14 @@ std::optional<Verdict> objection_to_empty_service(const Situation& at) {
 // With a maximum lag, a candidate whose data may be too old never leads, however long it waits.
 std::optional<Verdict> objection_to_data(const Situation& at) {
   if (!at.own.max_lag || is_forced(at)) return std::nullopt;
-  const Term* last = at.memory.last_promoted();
+  const Term* last = at.history.last_promoted();
   if (last != nullptr && last->is_disputed) return stay_out(Reason::disputed);
   std::optional<Holders> holders;
   if (at.own.copies != 0 && at.snapshot->acting_leader() == nullptr) {
-    holders.emplace(at.memory, at.records, at.own.copies);
+    holders.emplace(at.history, at.records, at.own.copies);
   }
   // With --copies, what counts is the last leader that could acknowledge writes.
-  if (holders ? !holders->has_comparable_position(at.own) : !is_in_sync(at.memory, at.own)) {
+  if (holders ? !holders->has_comparable_position(at.own) : !is_in_sync(at.history, at.own)) {
     return stay_out(Reason::out_of_sync);
   }
   // Leave the queue if the replication position cannot be read, so as not to block the candidates
@@ -119,12 +119,12 @@ std::optional<Verdict> objection_to_data(const Situation& at) {
 const Entry* better_absentee(const Situation& at) {
   const bool positions_move = at.own.max_lag || at.position_moves;
   const Entry* best = nullptr;
-  Ranking highest{is_in_sync(at.memory, at.own), at.own.current_rank()};
+  Ranking highest{is_in_sync(at.history, at.own), at.own.current_rank()};
   for (const auto& [candidate, record] : at.records) {
     if (candidate == at.own.candidate || !can_lead(*at.snapshot, record, When::ever)) continue;
     const Entry* running = at.snapshot->entry_of(candidate);
-    const bool has_led = is_last_leader(at.memory, record);
-    Ranking ranking{is_in_sync(at.memory, record), likely_position(at.memory, record)};
+    const bool has_led = is_last_leader(at.history, record);
+    Ranking ranking{is_in_sync(at.history, record), likely_position(at.history, record)};
     if (running != nullptr && can_lead(*at.snapshot, *running, When::if_forced) &&
         !running->reading.is_missing) {
       // The leadership can be passed only to a candidate that is in the queue and is not waiting
@@ -132,7 +132,7 @@ const Entry* better_absentee(const Situation& at) {
       const bool is_queued = at.snapshot->place_of(running->key) != nullptr;
       if ((is_queued && !running->waits_for_better()) || running->is_held_by_max_lag()) continue;
       ranking.rank = running->rank;
-    } else if (has_led && positions_move && !at.memory.last_promoted()->demoted) {
+    } else if (has_led && positions_move && !at.history.last_promoted()->demoted) {
       // A crashed leader may have accepted more writes after it last stored its position.
       return &record;
     }
@@ -148,13 +148,13 @@ const Entry* better_absentee(const Situation& at) {
 
 // Whether waiting for absent candidates is useless, because there is a leader, this candidate has
 // been chosen, or another candidate in the queue has finished its own wait and will lead.
-bool is_choice_under_way(const Situation& at) {
+bool is_choice_in_flight(const Situation& at) {
   const Snapshot& snapshot = *at.snapshot;
   if (snapshot.acting_leader() != nullptr || snapshot.invitation_for(at.own.key) != nullptr) {
     return true;
   }
   if (snapshot.is_head(at.queue_key)) {
-    const Term* own = at.memory.find(at.own_term);
+    const Term* own = at.history.find(at.own_term);
     return snapshot.given || (own != nullptr && !own->has_ended());
   }
   return std::ranges::any_of(snapshot.queue, [&](const Place& place) {
@@ -168,7 +168,7 @@ bool is_choice_under_way(const Situation& at) {
 // candidate first saw that nobody leads.
 std::optional<Verdict> objection_while_silent(const Situation& at) {
   const Instant until = at.vacant_since + 2 * at.ttl;
-  if (!at.own.reading.is_missing || at.memory.vacant_after() == 0 || at.now >= until)
+  if (!at.own.reading.is_missing || at.history.vacant_after() == 0 || at.now >= until)
     return std::nullopt;
   const auto has_just_come_back = [&](const Entry* other) {
     return other->in_first_ttl && other->candidate != at.own.candidate;
@@ -183,15 +183,15 @@ std::optional<Verdict> objection_while_silent(const Situation& at) {
 // During its first TTL, a candidate stays out of the queue if a better candidate is known but not
 // ready yet. Otherwise the first one to restart after an outage would win, even with older data.
 std::optional<Verdict> objection_after_return(const Situation& at) {
-  if (is_choice_under_way(at)) return std::nullopt;
+  if (is_choice_in_flight(at)) return std::nullopt;
   if (!at.own.in_first_ttl) return objection_while_silent(at);
   // With --copies, there is no need to wait for a better candidate: objection_to_data() has already
   // checked that this candidate has every acknowledged write.
-  if (at.own.copies != 0 && at.memory.last_promoted() != nullptr) return std::nullopt;
+  if (at.own.copies != 0 && at.history.last_promoted() != nullptr) return std::nullopt;
   if (const Entry* better = better_absentee(at)) return stay_out(Reason::better_absent, better);
   // With max_lag, also wait if the store has no promoted term. It may have been wiped, and running
   // candidates need time to write their terms back.
-  if (at.own.max_lag && at.memory.last_promoted() == nullptr) {
+  if (at.own.max_lag && at.history.last_promoted() == nullptr) {
     return stay_out(Reason::store_may_be_wiped);
   }
   return std::nullopt;
@@ -203,14 +203,14 @@ std::optional<Verdict> objection_after_return(const Situation& at) {
 std::optional<Verdict> objection_to_leader_without_data(const Situation& at) {
   const Instant until = std::max(at.vacant_since, at.recovered_at) + 2 * at.ttl;
   if (at.own.max_lag || is_forced(at) || at.now >= until) return std::nullopt;
-  if (!is_last_leader(at.memory, at.own) || !at.memory.last_promoted()->has_ended())
+  if (!is_last_leader(at.history, at.own) || !at.history.last_promoted()->has_ended())
     return std::nullopt;
   const auto is_better = [&](const Entry* other) {
     // A candidate has no rank if its position cannot be read, or if its promotion has failed.
     const bool takes_over = other->notes.is_loading
                                 ? can_lead(*at.snapshot, *other, When::ever)
                                 : can_lead(*at.snapshot, *other, When::soon) && other->rank;
-    return takes_over && has_lost_data_of(Occasion::re_election, at.memory, at.own, *other,
+    return takes_over && has_lost_data_of(Occasion::re_election, at.history, at.own, *other,
                                           at.position_at_promotion);
   };
   const std::vector<const Entry*> running = at.snapshot->running();
@@ -234,11 +234,11 @@ std::optional<Verdict> reason_to_stay_out(const Situation& at) {
   if (const Reason bar = bar_to_leading(*at.snapshot, at.own); bar != Reason::none) {
     return stay_out(bar);
   }
-  if (is_held_by_pause(*at.snapshot, at.memory, at.queue_key)) return stay_out(Reason::paused);
+  if (is_held_by_pause(*at.snapshot, at.history, at.queue_key)) return stay_out(Reason::paused);
   if (at.clearance.kind == Clearance::Kind::unlisted && !is_forced(at)) {
     return stay_out(Reason::not_on_roster);
   }
-  if (const Entry* former = undemoted_leader(at.memory, at.records);
+  if (const Entry* former = undemoted_leader(at.history, at.records);
       former != nullptr && !is_asynchronous(at.own) && !is_forced(at)) {
     return stay_out(Reason::demotion_awaited, former);
   }
@@ -258,7 +258,7 @@ const Entry* rival_with_outdated_position(const Situation& at) {
     const std::optional<Entry>& entry = at.snapshot->queue[i].entry;
     if (entry && can_lead(*at.snapshot, *entry, When::now)) rivals.push_back(&*entry);
   }
-  const auto is_out_of_sync = [&](const Entry* entry) { return !is_in_sync(at.memory, *entry); };
+  const auto is_out_of_sync = [&](const Entry* entry) { return !is_in_sync(at.history, *entry); };
   if (!std::ranges::all_of(rivals, is_out_of_sync)) std::erase_if(rivals, is_out_of_sync);
   const auto outdated =
       std::ranges::find_if(rivals, [](const Entry* one) { return one->reading.is_outdated; });
@@ -274,22 +274,22 @@ bool is_mixed(const Situation& at) {
 
 // Whether we must wait for `other` to publish how much data it had when the last term ended.
 bool owes_position(const Situation& at, const Entry& other) {
-  const TermId ended = at.memory.vacant_after();
+  const TermId ended = at.history.vacant_after();
   if (ended == 0 || other.reading.after_term == ended) return false;
   if (!at.own.max_lag || !other.max_lag) {
     return is_mixed(at) && !other.candidate.empty() &&
            can_lead(*at.snapshot, other, When::if_forced);
   }
   // Wait even for an old leader that cannot lead again, since its final position defines our lag.
-  return is_last_leader(at.memory, other) ||
-         (can_lead(*at.snapshot, other, When::if_forced) && is_in_sync(at.memory, other));
+  return is_last_leader(at.history, other) ||
+         (can_lead(*at.snapshot, other, When::if_forced) && is_in_sync(at.history, other));
 }
 
 // Whether --copies has shown that this candidate has every acknowledged write. Call this only for a
 // candidate that need not stay out of the queue.
 bool is_known_complete(const Situation& at) {
-  return at.own.copies != 0 && at.memory.vacant_after() != 0 &&
-         at.memory.last_promoted() != nullptr;
+  return at.own.copies != 0 && at.history.vacant_after() != 0 &&
+         at.history.last_promoted() != nullptr;
 }
 
 // Whether the positions that we have seen will let `other` into the queue, once it sees them too.
@@ -301,7 +301,7 @@ bool will_meet_copies(const Situation& at, const Entry& other) {
   const Entry stored = std::exchange(own, at.own);
   own.supports = stored.supports;
   own.alone = stored.alone;
-  const Holders holders(at.memory, records, other.copies);
+  const Holders holders(at.history, records, other.copies);
   return holders.lone_leader_ahead_of(other) == nullptr &&
          std::ssize(holders.possibly_ahead_of(other)) < other.copies;
 }
@@ -314,24 +314,25 @@ bool is_about_to_enter(const Situation& at, const Entry& other) {
   return (is_released || other.in_first_ttl || (at.own.max_lag && other.max_lag)) &&
          can_lead(*at.snapshot, other,
                   awaits_reports || is_released ? When::if_forced : When::soon) &&
-         Ranking::of(at.memory, other) > Ranking::of(at.memory, at.own);
+         Ranking::of(at.history, other) > Ranking::of(at.history, at.own);
 }
 
 // With --max-lag, `other` might be the only candidate that has the latest writes. Returns a reason
 // to wait if `other` has not reported its position, or is ahead of us but unhealthy. Otherwise
 // returns Reason::none. This check is skipped with --copies, which has its own check.
 Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
-  const TermId ended = at.memory.vacant_after();
+  const TermId ended = at.history.vacant_after();
   if (!at.own.max_lag || !other.max_lag || at.own.copies != 0 || ended == 0) return Reason::none;
   if (other.candidate == at.own.candidate || !can_lead(*at.snapshot, other, When::ever) ||
-      !is_in_sync(at.memory, other)) {
+      !is_in_sync(at.history, other)) {
     return Reason::none;
   }
-  if (is_last_leader(at.memory, other)) {
+  if (is_last_leader(at.history, other)) {
     // `other` is the failed leader. If every in-sync replica is running, one of the replicas has
     // all synchronously replicated writes. So wait for `other` only if an in-sync replica is down.
     const bool misses_replica = std::ranges::any_of(at.records, [&](const auto& record) {
-      return at.snapshot->entry_of(record.first) == nullptr && is_in_sync(at.memory, record.second);
+      return at.snapshot->entry_of(record.first) == nullptr &&
+             is_in_sync(at.history, record.second);
     });
     if (other.reading.is_missing || !misses_replica) return Reason::none;
   } else if (other.reading.after_term != ended || other.reading.is_missing) {
@@ -361,13 +362,13 @@ Instant end_of_wait_for_position(const Situation& at, const Entry& other) {
   const bool is_overruled = stored != at.records.end() && stored->second.copies > at.own.copies;
   if (is_overruled && other.copies == 0 && other.reason == Reason::none) return Instant::max();
   const bool is_needless = is_known_complete(at) && other.reason == Reason::detaching &&
-                           !is_last_leader(at.memory, other);
+                           !is_last_leader(at.history, other);
   return is_needless ? std::min(until, at.has_turn_since + kEnteringTimeout) : until;
 }
 
 std::optional<Verdict> wait_for_candidate(const Situation& at, const Entry& other) {
   // `other` has seen a term that the store has lost in a wipe or restore, and will write it back.
-  if (at.own.max_lag && other.seen != 0 && at.memory.find(other.seen) == nullptr) {
+  if (at.own.max_lag && other.seen != 0 && at.history.find(other.seen) == nullptr) {
     return wait_for(Reason::history_awaited, &other, at.has_turn_since + at.ttl);
   }
   if (owes_position(at, other)) {
@@ -382,7 +383,7 @@ std::optional<Verdict> wait_for_candidate(const Situation& at, const Entry& othe
   }
   // The end of a demotion lets all candidates into the queue at once, in any order.
   if (other.reason == Reason::demotion_awaited &&
-      Ranking::of(at.memory, other) > Ranking::of(at.memory, at.own)) {
+      Ranking::of(at.history, other) > Ranking::of(at.history, at.own)) {
     return wait_for(Reason::better_entering, &other, end_of_comparison(at));
   }
   return std::nullopt;
@@ -391,7 +392,7 @@ std::optional<Verdict> wait_for_candidate(const Situation& at, const Entry& othe
 // If the service has not answered a replication position query for a while, wait for one more
 // answer, so that a hung service is not promoted. With --max-lag, a new answer is required anyway.
 std::optional<Verdict> wait_for_sign_of_life(const Situation& at) {
-  if (at.own.max_lag || at.own.reading.after_term == at.memory.vacant_after()) return std::nullopt;
+  if (at.own.max_lag || at.own.reading.after_term == at.history.vacant_after()) return std::nullopt;
   const Instant until = at.has_turn_since + at.ttl;
   const bool is_awaited = is_mixed(at) || at.answered_at + kSuspiciousSilence < at.has_turn_since;
   if (!is_awaited || at.now >= until) return std::nullopt;
@@ -405,7 +406,7 @@ std::optional<Verdict> reason_to_wait(const Situation& at) {
   // position, or if an operator has chosen it with --force.
   if (at.own.candidate.empty() || (given && given->force)) return std::nullopt;
   if (given && given->has_caught_up && !at.own.reading.is_outdated) return std::nullopt;
-  if (!has_fresh_position(at.memory, at.own)) return wait_for(Reason::own_position_stale);
+  if (!has_fresh_position(at.history, at.own)) return wait_for(Reason::own_position_stale);
   if (given && (given->by_operator || !at.own.max_lag)) return std::nullopt;
   if (std::optional<Verdict> wait = wait_for_sign_of_life(at)) return wait;
 
@@ -450,35 +451,35 @@ const Place* returning_leader(const Snapshot& snapshot) {
 
 }  // namespace
 
-bool is_held_by_pause(const Snapshot& snapshot, const Memory& memory,
+bool is_held_by_pause(const Snapshot& snapshot, const History& history,
                       const std::string& queue_key) {
-  return memory.pause && (snapshot.acting_leader() == nullptr || snapshot.is_head(queue_key));
+  return history.pause && (snapshot.acting_leader() == nullptr || snapshot.is_head(queue_key));
 }
 
-bool has_fresh_position(const Memory& memory, const Entry& entry) {
+bool has_fresh_position(const History& history, const Entry& entry) {
   if (!entry.max_lag) return true;
-  const TermId ended = memory.vacant_after();
+  const TermId ended = history.vacant_after();
   return !entry.reading.is_outdated && (ended == 0 || entry.reading.after_term == ended);
 }
 
-bool awaits_loading(const Snapshot& snapshot, const Memory& memory, const Entry& own) {
+bool awaits_loading(const Snapshot& snapshot, const History& history, const Entry& own) {
   if (snapshot.acting_leader() != nullptr) return false;
-  const Ranking ranking{is_in_sync(memory, own), own.position};
+  const Ranking ranking{is_in_sync(history, own), own.position};
   return std::ranges::any_of(snapshot.running(), [&](const Entry* other) {
     if (!other->notes.is_loading || !can_lead(snapshot, *other, When::ever) ||
         other->candidate == own.candidate)
       return false;
     if (own.in_first_ttl) return true;
     // An in-sync replica that has data takes over without waiting for the last leader to reload.
-    if (is_last_leader(memory, *other) && ranking.in_sync && own.position > 0) return false;
-    return Ranking{is_in_sync(memory, *other), other->position} > ranking;
+    if (is_last_leader(history, *other) && ranking.in_sync && own.position > 0) return false;
+    return Ranking{is_in_sync(history, *other), other->position} > ranking;
   });
 }
 
-bool has_everybody_reported(const Snapshot& snapshot, const Memory& memory,
+bool has_everybody_reported(const Snapshot& snapshot, const History& history,
                             const std::map<std::string, Entry>& records) {
-  const TermId ended = memory.vacant_after();
-  if (ended == 0 || !memory.terms.back().demoted) return false;
+  const TermId ended = history.vacant_after();
+  if (ended == 0 || !history.terms.back().demoted) return false;
   return std::ranges::all_of(records, [&](const auto& record) {
     const Entry* running = snapshot.entry_of(record.first);
     return running != nullptr && running->reading.after_term == ended &&
@@ -490,9 +491,9 @@ bool has_everybody_reported(const Snapshot& snapshot, const Memory& memory,
 
 // A candidate that was itself chosen as successor does not give way to a better one, or changing
 // priorities could pass the leadership around for ever.
-const Place* better_in_queue(const Snapshot& snapshot, const Memory& memory, const Entry& own) {
+const Place* better_in_queue(const Snapshot& snapshot, const History& history, const Entry& own) {
   if (const Place* leader = returning_leader(snapshot)) return leader;
-  return snapshot.given ? nullptr : better_than(snapshot, memory, Ranking::of(memory, own));
+  return snapshot.given ? nullptr : better_than(snapshot, history, Ranking::of(history, own));
 }
 
 Verdict decide(const Situation& at) {
@@ -514,7 +515,7 @@ Verdict decide(const Situation& at) {
     CONCLAVE_CHECK(successor != nullptr, "a request that can be met names a key in the queue");
     return {Verdict::Kind::pass, Reason::hand_over, successor->label()};
   }
-  if (const Place* better = chooses ? better_in_queue(*at.snapshot, at.memory, at.own) : nullptr) {
+  if (const Place* better = chooses ? better_in_queue(*at.snapshot, at.history, at.own) : nullptr) {
     return {Verdict::Kind::pass, Reason::better_in_queue, better->label()};
   }
   return wait_for_promises(at).value_or(Verdict{Verdict::Kind::lead});

@@ -39,7 +39,7 @@ struct Situation {
 
   // The state of the election. `snapshot` is null while the election is being read again.
   const Snapshot* snapshot;
-  const Memory& memory;
+  const History& history;
   const std::map<std::string, Entry>& records;
 
   // The state of this candidate. `own.reason` says whether its service can lead.
@@ -71,17 +71,18 @@ Verdict decide(const Situation& at);
 
 // Whether the candidate with `queue_key` must leave the queue, so that it is not promoted while an
 // operator has paused failover. Followers may stay in the queue as long as another candidate leads.
-bool is_held_by_pause(const Snapshot& snapshot, const Memory& memory, const std::string& queue_key);
+bool is_held_by_pause(const Snapshot& snapshot, const History& history,
+                      const std::string& queue_key);
 // Whether the candidate's replication position is recent enough to elect it: read after its last
 // hook ended and, if nobody leads, after the last term ended. Always true without --max-lag.
-bool has_fresh_position(const Memory& memory, const Entry& entry);
+bool has_fresh_position(const History& history, const Entry& entry);
 // Whether the candidate should keep waiting, because a possibly better one is loading its data.
-bool awaits_loading(const Snapshot& snapshot, const Memory& memory, const Entry& own);
+bool awaits_loading(const Snapshot& snapshot, const History& history, const Entry& own);
 // Whether the last leader has been demoted, and every known candidate is running and has seen that
 // term end. No former leader can then still be active, even if the store was wiped.
-bool has_everybody_reported(const Snapshot& snapshot, const Memory& memory,
+bool has_everybody_reported(const Snapshot& snapshot, const History& history,
                             const std::map<std::string, Entry>& records);
 // The candidate to which `own`, the first in the queue, should give way. Null if there is none.
-const Place* better_in_queue(const Snapshot& snapshot, const Memory& memory, const Entry& own);
+const Place* better_in_queue(const Snapshot& snapshot, const History& history, const Entry& own);
 
 }  // namespace conclave::election

@@ -97,7 +97,7 @@ Keys::Keys(std::string_view name)
       ready(signals + "ready"),
       request(signals + "request"),
       given(signals + "given"),
-      memory(signals + "memory"),
+      history(signals + "memory"),
       records(root + "m/"),
       roster(signals + "roster") {}
 
@@ -320,9 +320,9 @@ Snapshot Snapshot::of(const Keys& keys, std::int64_t revision,
       snapshot.roster = Roster::decode(kv.value);
       snapshot.roster_revision = kv.mod_revision;
     }
-    if (kv.key == keys.memory) {
-      snapshot.memory = Memory::decode(kv.value);
-      snapshot.memory_revision = kv.mod_revision;
+    if (kv.key == keys.history) {
+      snapshot.history = History::decode(kv.value);
+      snapshot.history_revision = kv.mod_revision;
     }
   }
   return snapshot;
@@ -428,7 +428,7 @@ CandidateName Snapshot::resolve(const std::string& name) const {
   return {meant.begin()->first, meant.begin()->second};
 }
 
-Memory Snapshot::observe(Memory known, std::int64_t now_ms) const {
+History Snapshot::observe(History known, std::int64_t now_ms) const {
   const TermId head = queue.empty() ? 0 : queue.front().term();
   const Place* leader = acting_leader();
   if (leader != nullptr && known.find(head) == nullptr) {

@@ -11,7 +11,7 @@
 #include "conclave/failover/candidate/role.h"
 #include "conclave/failover/failsafe/roster.h"
 #include "conclave/failover/rules/reason.h"
-#include "conclave/failover/stored/memory.h"
+#include "conclave/failover/stored/history.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/key_roots.h"
 #include "conclave/session/queue.h"
@@ -54,7 +54,7 @@ struct Keys {
   // The key that a rollout writes when it wants the candidate's host out of service.
   std::string drain(const Entry& entry) const;
   // The election-wide keys that have no lease, and so remain after all candidates have exited.
-  std::vector<std::string> lasting() const { return {memory, request, given, roster, alone}; }
+  std::vector<std::string> lasting() const { return {history, request, given, roster, alone}; }
   // The common prefix of the keys of a candidate's stand-ins.
   std::string stand_ins(const std::string& candidate) const { return records + candidate + "+"; }
 
@@ -65,7 +65,7 @@ struct Keys {
   std::string ready;
   std::string request;
   std::string given;
-  std::string memory;
+  std::string history;
   std::string records;
   std::string roster;
   std::string drains = signals + "drain/";
@@ -303,8 +303,8 @@ struct Snapshot {
   // A pending hand-over request that also invites the successor to join the queue, if it is not
   // there yet. Unlike `request`, this stays set after the leader has gone.
   std::optional<Signal> invitation{};
-  Memory memory{};                         // past terms as stored; observe() adds the latest events
-  std::int64_t memory_revision = 0;        // 0 if the key does not exist
+  History history{};                       // past terms as stored; observe() adds the latest events
+  std::int64_t history_revision = 0;       // 0 if the key does not exist
   std::map<std::string, Entry> records{};  // each candidate's last status, even if it has stopped
   std::map<std::string, Drain> drains{};   // the candidates whose hosts a rollout needs, by id
   std::optional<Roster> roster{};
@@ -347,7 +347,7 @@ struct Snapshot {
   CandidateName resolve(const std::string& name) const;
   // Adds to `known` what this snapshot shows but nobody may have recorded yet: that a term has
   // ended, that a leader has been promoted, and the leader's replication position.
-  Memory observe(Memory known, std::int64_t now_ms) const;
+  History observe(History known, std::int64_t now_ms) const;
 };
 
 }  // namespace conclave::election

@@ -42,32 +42,32 @@ void SnapshotReader::read(Instant now) {
 }
 
 Result<void> SnapshotReader::on_get(Instant now, std::uint64_t request,
-                                    const Result<GetResult>& answer) {
+                                    const Result<GetResult>& response) {
   if (!reading_ || request != request_) return {};
-  if (!answer) {
+  if (!response) {
     reading_ = false;
-    retry_at_ = now + lasting_refusal_.pause(now, answer.error(), backoff_.next());
-    const Error& error = answer.error();
+    retry_at_ = now + lasting_refusal_.pause(now, response.error(), backoff_.next());
+    const Error& error = response.error();
     // A compaction or a restore can remove the revision that we read at. The retry picks a new one.
     if (machine::is_transient(error.code) || machine::is_revision_gone(error)) return {};
     return error;
   }
   if (unconfirmed_) {
     const bool is_same =
-        std::ranges::equal(answer->kvs, queue_.value().kvs, {}, &KeyValue::key, &KeyValue::key);
+        std::ranges::equal(response->kvs, queue_.value().kvs, {}, &KeyValue::key, &KeyValue::key);
     is_same ? finish(now, std::exchange(unconfirmed_, std::nullopt).value()) : read(now);
     return {};
   }
   if (queue_) {
-    join(now, answer->kvs);
+    join(now, response->kvs);
     return {};
   }
-  queue_ = *answer;
+  queue_ = *response;
   if (!with_entries_) {
-    finish(now, Snapshot::of(keys_, answer->revision, answer->kvs, {}));
+    finish(now, Snapshot::of(keys_, response->revision, response->kvs, {}));
     return {};
   }
-  Get get{.key = keys_.root, .range_end = prefix_end(keys_.root), .revision = answer->revision};
+  Get get{.key = keys_.root, .range_end = prefix_end(keys_.root), .revision = response->revision};
   actions_.emplace_back(
       machine::SendGet{++request_, std::move(get), now + machine::kRequestTimeout});
   return {};

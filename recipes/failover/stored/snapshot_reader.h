@@ -44,7 +44,7 @@ class SnapshotReader {
   void do_without_entries() { with_entries_ = false; }
 
   // Both return an error if the store has refused the request. The reader retries in any case.
-  Result<void> on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
+  Result<void> on_get(Instant now, std::uint64_t request, const Result<GetResult>& response);
   Result<void> on_watch(Instant now, machine::WatchId watch, const WatchNotice& notice);
   void on_timer(Instant now);
 

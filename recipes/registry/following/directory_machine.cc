@@ -98,14 +98,14 @@ void DirectoryMachine::read_other_services(Instant now) {
   actions_.emplace_back(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});
 }
 
-void DirectoryMachine::on_txn(Instant now, std::uint64_t, const Result<TxnResult>& answer) {
+void DirectoryMachine::on_txn(Instant now, std::uint64_t, const Result<TxnResult>& response) {
   // After a refusal, retry less often: the user may have permission to read only its own service.
-  const bool is_refused = !answer && !machine::is_transient(answer.error().code);
+  const bool is_refused = !response && !machine::is_transient(response.error().code);
   reads_others_at_ = now + (is_refused ? config_.keep.keep_for : kOtherServicesInterval);
-  if (answer) {
-    const std::vector<KeyValue>& kvs = std::get<GetResult>(answer->results.at(0)).kvs;
+  if (response) {
+    const std::vector<KeyValue>& kvs = std::get<GetResult>(response->results.at(0)).kvs;
     reads_others_at_ += kPausePerOtherKey * std::ssize(kvs);
-    state_.yield_to(answer->revision, kvs);
+    state_.yield_to(response->revision, kvs);
   }
   take_updates(now);
 }

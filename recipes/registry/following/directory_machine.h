@@ -46,7 +46,7 @@ class DirectoryMachine final : public machine::FollowingMachine<machine::SendTxn
   // To be called before each answer and notice, with the id of the cluster that gave it; 0: not
   // known.
   void on_cluster(Instant now, std::uint64_t cluster_id);
-  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response);
   Instant timer() const;
 
   // False: all that is known is from the copy.

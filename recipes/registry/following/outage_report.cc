@@ -16,7 +16,7 @@ namespace {
 constexpr std::chrono::seconds kLiveAgeMax(8);
 constexpr std::chrono::seconds kBridgeAgeMax(4);
 constexpr std::chrono::seconds kFirstReportInterval(30);
-constexpr std::chrono::hours kLongestReportInterval(1);
+constexpr std::chrono::hours kReportIntervalMax(1);
 
 }  // namespace
 
@@ -40,7 +40,7 @@ std::optional<std::string> OutageReport::update(Instant now, const DirectoryStat
     return std::nullopt;
   }
   if (is_outage_reported_ && now < next_at_) return std::nullopt;
-  interval_ = is_outage_reported_ ? std::min<Duration>(interval_ * 2, kLongestReportInterval)
+  interval_ = is_outage_reported_ ? std::min<Duration>(interval_ * 2, kReportIntervalMax)
                                   : kFirstReportInterval;
   next_at_ = now + interval_;
   is_outage_reported_ = true;

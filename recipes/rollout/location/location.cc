@@ -20,17 +20,16 @@ Location Location::of_instance(const registry::EntryName& name, const KeyValue& 
   const bool is_known = is_stated || instance->runs_at_announcer;
   // Only the entries of `conclave elect --register` have a fingerprint but name no announcer.
   const bool is_candidate = registry::announcer_of(kv) == registry::Announcer{};
-  return {.host = machine_of(*instance),
+  return {.host = host_of(*instance),
           .origin = origin,
           .is_writer = is_candidate || (is_known && !origin.has_address),
           .may_be_watched = instance->runs_at_announcer && !is_stated};
 }
 
-KnownMachine KnownMachine::of(const std::string& drain_host,
-                              const std::vector<std::string>& aliases, std::string fingerprint,
-                              std::vector<std::string> shared_names) {
-  KnownMachine machine{.fingerprint = std::move(fingerprint),
-                       .shared_names = std::move(shared_names)};
+LocatedHost LocatedHost::of(const std::string& drain_host, const std::vector<std::string>& aliases,
+                            std::string fingerprint, std::vector<std::string> shared_names) {
+  LocatedHost machine{.fingerprint = std::move(fingerprint),
+                      .shared_names = std::move(shared_names)};
   const auto add = [&machine](const std::string& text) {
     if (const auto host = registry::checked_host(text)) machine.hosts.push_back(*host);
   };
@@ -45,14 +44,14 @@ KnownMachine KnownMachine::of(const std::string& drain_host,
   return machine;
 }
 
-KnownMachine KnownMachine::of_permit(const Holder& permit) {
-  KnownMachine machine =
+LocatedHost LocatedHost::of_permit(const Holder& permit) {
+  LocatedHost machine =
       of(permit.drain_host, permit.drain_aliases, permit.fingerprint, permit.drain_names);
   machine.may_have_rebooted = true;
   return machine;
 }
 
-Match match(const KnownMachine& machine, const Location& location) {
+Match match(const LocatedHost& machine, const Location& location) {
   if (!machine.named_host.empty() && location.host == machine.named_host) return Match::yes;
   const registry::Origin& origin = location.origin;
   if (!machine.fingerprint.empty() && !origin.fingerprint.empty()) {

@@ -28,7 +28,7 @@ struct Location {
 };
 
 // What is known about the machine of one of a rollout's hosts.
-struct KnownMachine {
+struct LocatedHost {
   std::vector<std::string> hosts{};  // Its addresses and names, in canonical form.
   // See own_fingerprint(). If this is empty, as under --drain-host alone, only `hosts` count.
   std::string fingerprint{};
@@ -43,9 +43,9 @@ struct KnownMachine {
   std::string named_host{};
 
   // The first of `hosts` is `drain_host`, unless that is empty.
-  static KnownMachine of(const std::string& drain_host, const std::vector<std::string>& aliases,
-                         std::string fingerprint, std::vector<std::string> shared_names);
-  static KnownMachine of_permit(const Holder& permit);
+  static LocatedHost of(const std::string& drain_host, const std::vector<std::string>& aliases,
+                        std::string fingerprint, std::vector<std::string> shared_names);
+  static LocatedHost of_permit(const Holder& permit);
 };
 
 enum class Match : std::uint8_t {
@@ -61,7 +61,7 @@ enum class Match : std::uint8_t {
 // 2. The machine or one of its containers wrote the record, and not for another machine: yes.
 // 3. Another machine wrote the record, and has that address on its own interfaces: no.
 // 4. The address is one of the machine's: yes.
-Match match(const KnownMachine& machine, const Location& location);
+Match match(const LocatedHost& machine, const Location& location);
 
 inline std::string elsewhere_mark(const std::string& host) {
   return "!" + host;

@@ -126,7 +126,7 @@ void NameFinder::learn_bridge(const std::string& bridge) {
 // A machine has at most one public and one private outside address. So further ones are those of
 // other machines, and their programs only watch.
 // The exception is an open port that no instance at one of the machine's own addresses explains.
-void NameFinder::learn_watched_machines(const Entries& remote) {
+void NameFinder::learn_watched_hosts(const Entries& remote) {
   std::set<std::uint16_t> unexplained = facts_.ports;
   for (const Entry& entry : entries_) {
     if (is_own(entry) && std::ranges::count(remote, &entry) == 0) unexplained.erase(entry.port);
@@ -253,7 +253,7 @@ FoundNames NameFinder::finish() && {
     }
   }
   for (const std::string& bridge : facts_.bridges) learn_bridge(bridge);
-  learn_watched_machines(remote);
+  learn_watched_hosts(remote);
   std::set<std::uint16_t> own_ports;
   for (const Entry& entry : entries_) {
     if (is_own(entry)) own_ports.insert(entry.port);

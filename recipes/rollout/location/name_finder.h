@@ -14,7 +14,7 @@ namespace conclave::rollout {
 
 // What a host can see on its own machine.
 struct LocalFacts {
-  KnownMachine machine{};  // Its `shared_names` are those that an earlier run has found.
+  LocatedHost machine{};  // Its `shared_names` are those that an earlier run has found.
   // The addresses of its default bridges. They are not among machine.hosts.
   std::vector<std::string> bridges{};
   // The network_fingerprint() and the addresses of each of its containers. An empty item stands for
@@ -26,7 +26,7 @@ struct LocalFacts {
 };
 
 struct FoundNames {
-  KnownMachine machine{};               // LocalFacts::machine, with the names that were found.
+  LocatedHost machine{};                // LocalFacts::machine, with the names that were found.
   std::vector<std::string> aliases{};   // The names that were added to machine.hosts.
   std::vector<KeyValue> instances{};    // The machine's instances, in the order of take().
   std::vector<std::string> warnings{};  // What was assumed, and what remains uncertain.
@@ -63,7 +63,7 @@ class NameFinder {
   void add_alias(const std::string& host);
   void learn_alias(const std::string& name);
   void learn_bridge(const std::string& bridge);
-  void learn_watched_machines(const Entries& remote);
+  void learn_watched_hosts(const Entries& remote);
   bool is_neighbor(const Entry& entry) const;
   void learn_forwarded_address(Entries foreign);
   void warn(const Entries& entries, const std::string& text);

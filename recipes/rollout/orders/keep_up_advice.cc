@@ -15,9 +15,9 @@ namespace {
 // `rollout set` replaces the whole list, so `terms` must begin with those that the plan has.
 std::string how_to_set(const std::string& name, std::vector<RolloutPlan::KeepUp> terms) {
   std::string text;
-  if (terms.size() > kMostKeptServices) {
-    terms.resize(kMostKeptServices);
-    text = formatted("a plan can keep {} services up; ", kMostKeptServices);
+  if (terms.size() > kKeptServicesMax) {
+    terms.resize(kKeptServicesMax);
+    text = formatted("a plan can keep {} services up; ", kKeptServicesMax);
   }
   std::vector<AdvisedFlag> flags;
   flags.reserve(terms.size());
@@ -49,7 +49,7 @@ std::string KeepUpAdvice::text(const std::string& name, const RolloutPlan& plan)
     if (std::ranges::count(plan.keep_up, service, &RolloutPlan::KeepUp::service) > 0) continue;
     lacking.push_back({service, known.kept});
   }
-  if (lacking.empty() || plan.keep_up.size() >= kMostKeptServices) return "";
+  if (lacking.empty() || plan.keep_up.size() >= kKeptServicesMax) return "";
   std::string text = "this plan has no minimum for " + lacking.front().service;
   if (lacking.size() > 1) text += formatted(" and {} more", lacking.size() - 1);
   text += ", so a host may start while other instances are down; ";
@@ -65,7 +65,7 @@ std::string advice_for_standing_plan(const std::string& name, RolloutPlan other,
     const auto same = std::ranges::find(other.keep_up, term.service, &RolloutPlan::KeepUp::service);
     if (same != other.keep_up.end()) {
       same->instances = std::max(same->instances, term.instances);
-    } else if (other.keep_up.size() < kMostKeptServices) {
+    } else if (other.keep_up.size() < kKeptServicesMax) {
       other.keep_up.push_back(term);
     }
   }

@@ -12,7 +12,7 @@
 namespace conclave::rollout {
 
 // Limits the services that must keep instances up, because the first waiting host watches them all.
-inline constexpr std::size_t kMostKeptServices = 10;
+inline constexpr std::size_t kKeptServicesMax = 10;
 
 // Finds the --keep-up flags that a plan lacks. Does no I/O.
 class KeepUpAdvice {

@@ -163,7 +163,7 @@ Result<void> retry_host(const Snapshot& snapshot, Change& change) {
   }
   record.state = State::due;
   record.reason = "to be tried again";
-  record.former_machines.clear();
+  record.former_hosts.clear();
   if (snapshot.record.state == State::done) {
     change.reopen(record);
   } else {

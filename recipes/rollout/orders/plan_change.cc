@@ -66,7 +66,7 @@ Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
 
 Result<RolloutPlan> PlanChange::commit(const Rollout& rollout, RolloutOrder::Kind kind,
                                        const Check& check) const {
-  constexpr int kMostTries = 20;
+  constexpr int kTriesMax = 20;
   const bool starts = kind == RolloutOrder::Kind::start;
   const bool names_times = !named().windows.empty() || !named().blackouts.empty();
   for (int tries = 1;; ++tries) {
@@ -90,7 +90,7 @@ Result<RolloutPlan> PlanChange::commit(const Rollout& rollout, RolloutOrder::Kin
     if (inherited && error.code == Errc::invalid_argument && named().check(/*now_ms=*/0)) {
       error.message += " (settings are inherited from the last plan; change them, or add --reset)";
     }
-    if (error.code != Errc::mismatch || tries == kMostTries) return error;
+    if (error.code != Errc::mismatch || tries == kTriesMax) return error;
   }
 }
 

@@ -30,10 +30,10 @@ constexpr std::int64_t kLargeServiceInstances = 200;
 constexpr Duration kGroupPollInterval = std::chrono::seconds(3);
 // A host that its election has refused is in no queue, and needs this long to notice its turn.
 constexpr Duration kFollowersHeadStart = kGroupPollInterval + std::chrono::seconds(2);
-constexpr Duration kLongestYield = std::chrono::hours(1);  // A standing plan's queue may never end.
+constexpr Duration kYieldMax = std::chrono::hours(1);  // A standing plan's queue may never end.
 constexpr Duration kSurveyPollInterval = std::chrono::milliseconds(10);
-constexpr std::size_t kMostCompares = 120;  // etcd takes 128 in a transaction by default.
-constexpr std::size_t kLongestRecheckFailure = 1024;
+constexpr std::size_t kComparesMax = 120;  // etcd takes 128 in a transaction by default.
+constexpr std::size_t kRecheckFailureMax = 1024;
 
 }  // namespace
 
@@ -162,8 +162,8 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   done_refusal_.reset();
   if (snapshot.own() == nullptr) {
     const Record& record = snapshot.record;
-    done_as_other_machine_ = record.state == RolloutHost::State::done && !record.machine.empty() &&
-                             record.machine != request_.machine;
+    done_as_other_host_ = record.state == RolloutHost::State::done && !record.machine.empty() &&
+                          record.machine != request_.machine;
   }
   if (auto refusal = final_refusal(keys_, snapshot, request_)) {
     return refuse(clocks, reading, *std::move(refusal));
@@ -301,14 +301,14 @@ void AcquireMachine::take_step(Clocks clocks, Reading& reading) {
 void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusal refusal) {
   const Snapshot& snapshot = reading.snapshot;
   if (refusal.reason != RolloutReason::done || !request_.rechecks || !owes_recheck(snapshot) ||
-      !is_same_machine(snapshot.record.machine, request_.machine)) {
+      !is_same_host(snapshot.record.machine, request_.machine)) {
     return end(clocks, RolloutAdmission{.refusal = std::move(refusal)});
   }
   const std::optional<RolloutRecheck>& check = request_.rechecked;
   const bool is_due = are_rechecks_due(snapshot, clocks.wall_ms);
   if (check && (!check->failure.empty() || check->ticket == snapshot.ended_revision)) {
     Change change(keys_, snapshot, clocks.wall_ms);
-    change.end_recheck(check->failure.substr(0, kLongestRecheckFailure));
+    change.end_recheck(check->failure.substr(0, kRecheckFailureMax));
     return send(clocks, Request::update, change.txn());
   }
   if (is_due || !waits_) {
@@ -569,11 +569,11 @@ void AcquireMachine::apply_survey(Clocks clocks) {
   const bool went_first = goes_first(reading);
   const bool was_away = std::exchange(survey_.is_away, !survey->left_drains().empty());
   survey_.missing_from = survey->missing_from();
-  if (!survey_.leader_yields_until) survey_.leader_yields_until = clocks.now + kLongestYield;
+  if (!survey_.leader_yields_until) survey_.leader_yields_until = clocks.now + kYieldMax;
   if (std::ranges::none_of(survey->groups, &Group::can_hand_over)) survey_.leader_yields_until = {};
   const bool awaits_canary = went_first && !goes_first(reading);
   const bool has_new_names = learn_names(*survey);
-  const auto is_own = [this](const Holder& one) { return is_for_same_machine(one, request_); };
+  const auto is_own = [this](const Holder& one) { return is_for_same_host(one, request_); };
   const bool had_other_permit =
       std::exchange(survey_.has_other_permit, std::ranges::any_of(survey->other_permits, is_own));
   if (reading.only_asks_if_away || (was_away && !survey_.is_away) || awaits_canary)
@@ -643,12 +643,12 @@ void AcquireMachine::admit(Clocks clocks, const Reading& reading, const GroupSur
   Txn txn = change.txn();
   const bool costs_capacity = reading.capacity && !services_.own_instances().empty();
   const auto& guards =
-      survey.needs_all_guards || costs_capacity ? survey.guards : survey.machine_guards;
+      survey.needs_all_guards || costs_capacity ? survey.guards : survey.host_guards;
   txn.compares.append_range(guards);
   // An operator's retry would revive a run that this host has passed because it had failed.
   for (const OtherRun& run : survey.own_runs) {
     const Holder& other = run.permit;
-    if (other.rollout.empty() || txn.compares.size() >= kMostCompares) continue;
+    if (other.rollout.empty() || txn.compares.size() >= kComparesMax) continue;
     txn.compares.push_back(
         modified_at(Keys::of(Keys(other.rollout).holders, other.id), other.mod_revision));
   }
@@ -773,7 +773,7 @@ Result<RolloutAdmission> AcquireMachine::answer_without_permit() const {
 // leaves no key in a queue. A new permit is delivered at once, as granting it deleted those keys.
 void AcquireMachine::end(Clocks clocks, Result<RolloutAdmission> answer) {
   phase_ = Phase::ended;
-  if (answer) answer->done_as_other_machine = done_as_other_machine_;
+  if (answer) answer->done_as_other_host = done_as_other_host_;
   const bool is_new_permit = answer && answer->permit && !answer->permit->resumed;
   drop_lease(clocks);
   if (lease_.revoking > 0 && !is_new_permit) {

@@ -208,7 +208,7 @@ class AcquireMachine {
   bool is_read_stale_ = false;  // The store may have changed since the latest read was sent.
   bool reads_briefly_ = true;   // Until a rule needs all permits.
   Attempt attempt_{};
-  bool done_as_other_machine_ = false;
+  bool done_as_other_host_ = false;
   std::optional<RolloutRefusal> refusal_{};
   std::int64_t refused_round_ = 0;
   // While an upgraded host waits for its second health check, the answer to return on a timeout.

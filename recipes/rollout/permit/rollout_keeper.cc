@@ -31,9 +31,9 @@ bool RolloutKeeper::is_host_cleared() const {
 }
 
 Result<RolloutKeeper::Evidence> RolloutKeeper::take_snapshot(machine::Clocks clocks,
-                                                             const TxnResult& answer) {
+                                                             const TxnResult& response) {
   Result<Snapshot> snapshot =
-      Snapshot::read(keys_, permit_.holder.id, answer, timers_, clocks.now, clocks.cluster_id);
+      Snapshot::read(keys_, permit_.holder.id, response, timers_, clocks.now, clocks.cluster_id);
   if (!snapshot) return snapshot.error();
   has_gone_back_ = has_gone_back_ || snapshot->revision < snapshot_.revision;
   snapshot_ = *std::move(snapshot);

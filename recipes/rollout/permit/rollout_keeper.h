@@ -31,8 +31,8 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
       : PermitKeeper(goal),
         keys_(rollout),
         permit_(std::move(permit)),
-        result_{result.kind, result.reason.substr(0, kLongestReason),
-                result.warning.substr(0, kLongestReason), last_of_output(result.output)},
+        result_{result.kind, result.reason.substr(0, kReasonMax),
+                result.warning.substr(0, kReasonMax), last_of_output(result.output)},
         has_gone_back_(was_recorded) {}
 
   // Call the next four functions only after this state machine has ended.
@@ -55,10 +55,10 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
   }
 
  private:
-  static constexpr std::size_t kLongestReason = 1024;
+  static constexpr std::size_t kReasonMax = 1024;
 
   Txn read_request() const override;
-  Result<Evidence> take_snapshot(machine::Clocks clocks, const TxnResult& answer) override;
+  Result<Evidence> take_snapshot(machine::Clocks clocks, const TxnResult& response) override;
   void on_held(machine::Clocks clocks) override;
   bool conclude(machine::Clocks clocks) override;
   void reinstate(machine::Clocks clocks) override;
@@ -86,7 +86,7 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
 
 // Returns the status message for a notification from RolloutKeeper or AcquireMachine, or "".
 template <class Fact>
-std::string note_of(const Fact& fact) {
+std::string note_of(const Fact& event) {
   return std::visit(
       []<class One>(const One& one) -> std::string {
         if constexpr (std::is_same_v<One, machine::Outage>) {
@@ -96,7 +96,7 @@ std::string note_of(const Fact& fact) {
         const bool is_back = std::is_same_v<One, RolloutKeeper::Reinstated>;
         return is_back ? "the store had lost the permit, and has it again" : "";
       },
-      fact);
+      event);
 }
 
 }  // namespace conclave::rollout

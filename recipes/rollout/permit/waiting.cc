@@ -11,7 +11,7 @@ namespace conclave::rollout {
 namespace {
 
 constexpr std::size_t kBlockerWatchSlot = 1;
-constexpr std::size_t kMostWatchSlots = 34;
+constexpr std::size_t kWatchSlotsMax = 34;
 constexpr Duration kRevokeTimeout = std::chrono::seconds(1);
 
 }  // namespace
@@ -43,9 +43,9 @@ Get QueueTicket::request(const std::string& rank) const {
           .keys_only = true};
 }
 
-QueueTicket::Place QueueTicket::place_in(const OpResult& answer) const {
+QueueTicket::Place QueueTicket::place_in(const OpResult& response) const {
   Place place;
-  for (const KeyValue& kv : std::get<GetResult>(answer).kvs) {
+  for (const KeyValue& kv : std::get<GetResult>(response).kvs) {
     place.taken = place.taken || kv.key == key;
     if (kv.key != key && place.ahead.empty()) place.ahead = kv.key;
   }
@@ -77,7 +77,7 @@ std::vector<Watches::Update> Watches::set(const Keys& keys, const Snapshot& snap
                               {Keys::of(keys.holds, snapshot.id), snapshot.revision},
                               {Keys::of(keys.records, snapshot.id), snapshot.revision}};
   targets.append_range(instances);
-  targets.resize(std::clamp(targets.size(), watched_.size(), kMostWatchSlots));
+  targets.resize(std::clamp(targets.size(), watched_.size(), kWatchSlotsMax));
   watched_.resize(targets.size());
   std::vector<Update> updates;
   for (std::size_t slot = 0; slot < targets.size(); ++slot) {

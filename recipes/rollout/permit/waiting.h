@@ -36,7 +36,7 @@ struct QueueTicket {
   std::string key{};  // Empty until the host joins the queue.
 
   Get request(const std::string& rank) const;
-  Place place_in(const OpResult& answer) const;
+  Place place_in(const OpResult& response) const;
 };
 
 // A host's tickets, and the lease that their keys have. Without a lease, a host is in no queue.

@@ -17,7 +17,7 @@ namespace {
 
 // Returns this machine's time zone. Abseil silently uses UTC if the zone's file is missing, or if
 // TZ is a rule such as "CET-1CEST,M3.5.0,M10.5.0/3" instead of a name. This fails in both cases.
-Result<absl::TimeZone, std::string> zone_of_machine() {
+Result<absl::TimeZone, std::string> zone_of_host() {
   const absl::TimeZone zone = absl::LocalTimeZone();
   if (zone != absl::UTCTimeZone()) return zone;
   for (const int month : {1, 7}) {
@@ -42,7 +42,7 @@ Result<absl::TimeZone, std::string> zone_of_machine() {
 Result<absl::TimeZone, std::string> zone_of(std::string_view name, std::string_view local_zone) {
   const std::string lower = lower_cased(name);
   if (lower == "local" || lower == "localtime") {
-    return local_zone.empty() ? zone_of_machine() : zone_of(local_zone, {});
+    return local_zone.empty() ? zone_of_host() : zone_of(local_zone, {});
   }
   if (lower == "utc") return absl::UTCTimeZone();
   const bool plain =
@@ -56,7 +56,7 @@ Result<absl::TimeZone, std::string> zone_of(std::string_view name, std::string_v
 }
 
 std::string local_zone_name() {
-  const Result<absl::TimeZone, std::string> own = zone_of_machine();
+  const Result<absl::TimeZone, std::string> own = zone_of_host();
   if (!own) return "";
   // Abseil's name for the zone is the value of TZ, or else the path /etc/localtime.
   std::error_code ignored;

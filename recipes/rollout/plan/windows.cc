@@ -21,7 +21,7 @@ namespace {
 constexpr int kMinutesOfDay = 24 * 60;
 constexpr int kDaysToFindOpening = 800;
 constexpr int kDaysToFindClosing = 8;
-constexpr std::size_t kLongestWindowText = 256;
+constexpr std::size_t kWindowTextMax = 256;
 // The names are in the order of absl::Weekday.
 constexpr std::array<std::string_view, 7> kWeekdayNames{
     "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"};
@@ -86,14 +86,14 @@ struct Blackout {
 
 namespace {
 
-std::vector<std::string_view> pieces_of(std::string_view text, std::string_view separators) {
-  std::vector<std::string_view> pieces;
+std::vector<std::string_view> chunks_of(std::string_view text, std::string_view separators) {
+  std::vector<std::string_view> chunks;
   while (!text.empty()) {
     const std::size_t end = std::min(text.find_first_of(separators), text.size());
-    if (end > 0) pieces.push_back(text.substr(0, end));
+    if (end > 0) chunks.push_back(text.substr(0, end));
     text.remove_prefix(std::min(end + 1, text.size()));
   }
-  return pieces;
+  return chunks;
 }
 
 // Replaces typographic dashes, which editors insert, with "-", and removes blanks around a dash.
@@ -161,7 +161,7 @@ Result<void, std::string> read_days(std::span<const std::string_view> words, Win
 
 Result<Window, std::string> window_of(const std::string& given, std::string_view local_zone) {
   const std::string text = with_plain_dashes(given);
-  const std::vector<std::string_view> words = pieces_of(text, " \t,");
+  const std::vector<std::string_view> words = chunks_of(text, " \t,");
   const auto hours =
       std::ranges::find_if(words, [](std::string_view word) { return word.contains(':'); });
   if (hours == words.end() || words.end() - hours > 2) {
@@ -202,7 +202,7 @@ std::optional<absl::CivilDay> date_of(std::string_view text) {
 
 Result<Blackout, std::string> blackout_of(const std::string& text, std::string_view local_zone) {
   const std::string form = "write days that exist, as in 2026-12-24 or 2026-12-24..2027-01-02";
-  const std::vector<std::string_view> words = pieces_of(text, " \t");
+  const std::vector<std::string_view> words = chunks_of(text, " \t");
   if (words.empty() || words.size() > 2) return form;
   const std::size_t dots = words[0].find("..");
   const std::optional<absl::CivilDay> first = date_of(words[0].substr(0, dots));
@@ -221,7 +221,7 @@ Result<void> read_calendar_list(const char* kind, const std::vector<std::string>
                                 std::string_view local_zone, std::vector<Entry>& entries) {
   entries.reserve(texts.size());
   for (const std::string& text : texts) {
-    if (text.size() > kLongestWindowText || text.contains('\n')) {
+    if (text.size() > kWindowTextMax || text.contains('\n')) {
       return Error{Errc::invalid_argument, std::string("a ") + kind + " is one short line"};
     }
     const Result<Entry, std::string> entry = read(text, local_zone);
@@ -253,7 +253,7 @@ std::vector<std::string> readings_of_window(const std::string& given, const Wind
   if (window.weeks[kLastWeek] && window.weeks.count() > 1 && !text.contains(',')) {
     readings.emplace_back("opens in each week that it names, so 'second last' is second and last");
   }
-  const std::vector<std::string_view> words = pieces_of(text, " \t,");
+  const std::vector<std::string_view> words = chunks_of(text, " \t,");
   const auto names_day = [](std::string_view word) { return weekday_of(word.substr(0, 3)); };
   for (const std::string_view word : words) {
     const std::size_t dash = word.find('-');
@@ -382,16 +382,16 @@ Result<void> Windows::check(const std::vector<std::string>& windows,
 
 std::vector<std::string> Windows::split(std::string_view list) {
   std::vector<std::string> windows;
-  for (const std::string_view part : pieces_of(list, ";")) {
+  for (const std::string_view part : chunks_of(list, ";")) {
     bool complete = true;
-    for (const std::string_view piece : pieces_of(part, ",")) {
-      if (trimmed(piece).empty()) continue;
+    for (const std::string_view chunk : chunks_of(part, ",")) {
+      if (trimmed(chunk).empty()) continue;
       if (complete) {
-        windows.emplace_back(trimmed(piece));
+        windows.emplace_back(trimmed(chunk));
       } else {
-        windows.back().append(",").append(trimmed(piece));
+        windows.back().append(",").append(trimmed(chunk));
       }
-      complete = piece.contains(':');
+      complete = chunk.contains(':');
     }
   }
   return windows;

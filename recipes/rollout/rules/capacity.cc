@@ -15,17 +15,17 @@ namespace conclave::rollout {
 namespace {
 
 // By default, etcd allows at most 128 compares in a transaction.
-constexpr std::size_t kMostInstanceCompares = 112;
+constexpr std::size_t kInstanceComparesMax = 112;
 
 // Returns the canonical form of `drain_host`, or "" if that is not a valid host.
-std::string machine_named(const std::string& drain_host) {
+std::string host_named(const std::string& drain_host) {
   const Result<std::string> name = registry::checked_host(drain_host);
   return name ? *name : "";
 }
 
 }  // namespace
 
-void Aliases::add(KnownMachine machine) {
+void Aliases::add(LocatedHost machine) {
   if (machine.hosts.empty()) return;
   for (const std::string& host : machine.hosts) indices_.emplace(host, machines_.size());
   if (!machine.fingerprint.empty()) {
@@ -51,7 +51,7 @@ std::optional<std::size_t> Aliases::find(const Location& instance) const {
   return std::nullopt;
 }
 
-std::string Aliases::machine_of(const Location& instance) const {
+std::string Aliases::host_of(const Location& instance) const {
   if (const auto index = find(instance)) return machines_[*index].hosts.front();
   // The instance is on another machine that has the same address as a known one.
   if (indices_.contains(instance.host)) return instance.host + " " + instance.origin.fingerprint;
@@ -66,15 +66,15 @@ void Capacity::request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn) 
 }
 
 Capacity::Capacity(const std::vector<RolloutPlan::KeepUp>& terms,
-                   const std::vector<Holder>& holders, const TxnResult& answer, Aliases aliases,
+                   const std::vector<Holder>& holders, const TxnResult& response, Aliases aliases,
                    const std::vector<Holder>& others) {
-  for (const Holder& holder : holders) aliases.add(KnownMachine::of_permit(holder));
+  for (const Holder& holder : holders) aliases.add(LocatedHost::of_permit(holder));
   for (const RolloutPlan::KeepUp& term : terms) services_.push_back({term});
-  for (const OpResult& result : answer.results) {
+  for (const OpResult& result : response.results) {
     if (const auto* got = std::get_if<GetResult>(&result)) take(got->kvs, aliases, others);
   }
   for (const Holder& holder : holders) {
-    const std::string name = machine_named(holder.drain_host);
+    const std::string name = host_named(holder.drain_host);
     if (name.empty()) unknown_holder_ = holder.id;
     for (Service& service : services_) {
       const auto found = service.machines.find(name);
@@ -95,7 +95,7 @@ void Capacity::take(const std::vector<KeyValue>& kvs, const Aliases& aliases,
                     const std::vector<Holder>& others) {
   Aliases leaving;
   for (const Holder& permit : others) {
-    KnownMachine machine = machine_guessed_from(permit);
+    LocatedHost machine = host_guessed_from(permit);
     if (machine.hosts.empty()) machine.hosts = {permit.id};
     leaving.add(std::move(machine));
   }
@@ -103,7 +103,7 @@ void Capacity::take(const std::vector<KeyValue>& kvs, const Aliases& aliases,
     const std::optional<registry::EntryName> name = registry::parse_key(kv->key);
     if (!name) continue;
     if (name->kind == registry::EntryName::Kind::override_) {
-      known_machines_.insert(registry::host_mark_of(*kv).host);
+      known_hosts_.insert(registry::host_mark_of(*kv).host);
       continue;
     }
     const auto service = std::ranges::find_if(
@@ -111,8 +111,8 @@ void Capacity::take(const std::vector<KeyValue>& kvs, const Aliases& aliases,
     const Result<Instance> instance = registry::decode_instance(*name, *kv);
     if (service == services_.end() || !instance) continue;
     const Location location = Location::of_instance(*name, *kv);
-    const std::string machine = aliases.machine_of(location);
-    known_machines_.insert(machine);
+    const std::string machine = aliases.host_of(location);
+    known_hosts_.insert(machine);
     UpInstance up{name->id, kv->mod_revision};
     std::optional<InstanceOverride> decided;
     if (const auto next = kv + 1;
@@ -158,7 +158,7 @@ std::optional<RolloutRefusal> Capacity::obstacle(const Service& service,
 
 std::optional<RolloutRefusal> Capacity::obstacle(const std::string& drain_host,
                                                  std::string* short_group) const {
-  const std::string name = machine_named(drain_host);
+  const std::string name = host_named(drain_host);
   for (const Service& service : services_) {
     const auto own = service.machines.find(name);
     if (own == service.machines.end()) continue;
@@ -184,13 +184,13 @@ std::optional<RolloutRefusal> Capacity::obstacle_for_all() const {
 }
 
 bool Capacity::knows(const std::string& drain_host) const {
-  return known_machines_.contains(machine_named(drain_host));
+  return known_hosts_.contains(host_named(drain_host));
 }
 
 std::map<std::string, std::vector<std::string>> Capacity::instances_on(
     const std::string& drain_host) const {
   std::map<std::string, std::vector<std::string>> prefixes;
-  const std::string name = machine_named(drain_host);
+  const std::string name = host_named(drain_host);
   for (const Service& service : services_) {
     const auto own = service.machines.find(name);
     if (own == service.machines.end()) continue;
@@ -205,7 +205,7 @@ std::map<std::string, std::vector<std::string>> Capacity::instances_on(
 // Compares each instance separately. One range compare over the service would miss a deleted
 // instance. It would also fail whenever any instance changes, which is constant in a large fleet.
 void Capacity::guard(const std::string& drain_host, std::vector<Compare>& compares) const {
-  const std::string own = machine_named(drain_host);
+  const std::string own = host_named(drain_host);
   for (const auto& [term, machines, all_up, staying, leaving, stuck] : services_) {
     std::int64_t needed = machines.contains(own) ? term.instances : 0;
     const bool counts_others = needed > 0 && !machines.at(own).has_other_permit;
@@ -213,7 +213,7 @@ void Capacity::guard(const std::string& drain_host, std::vector<Compare>& compar
       if (name == own || machine.has_permit || (counts_others && machine.has_other_permit))
         continue;
       for (const UpInstance& up : machine.instances) {
-        if (needed-- <= 0 || compares.size() >= kMostInstanceCompares) break;
+        if (needed-- <= 0 || compares.size() >= kInstanceComparesMax) break;
         compares.push_back(modified_at(registry::instance_key(term.service, up.id), up.revision));
         compares.push_back(
             modified_at(registry::override_key(term.service, up.id), up.override_revision));
@@ -222,16 +222,16 @@ void Capacity::guard(const std::string& drain_host, std::vector<Compare>& compar
   }
 }
 
-std::optional<Capacity> CapacityReader::take(const Snapshot& snapshot, const TxnResult& answer,
+std::optional<Capacity> CapacityReader::take(const Snapshot& snapshot, const TxnResult& response,
                                              const RolloutRequest& request,
                                              const std::vector<Holder>& others) {
   if (!snapshot.plan || requested_.empty() || requested_ != snapshot.plan->terms.keep_up) {
     return std::nullopt;
   }
   Aliases aliases;
-  aliases.add(KnownMachine::of(request.drain_host, request.drain_aliases, request.fingerprint,
-                               request.drain_names));
-  Capacity capacity(requested_, snapshot.holders, answer, std::move(aliases), others);
+  aliases.add(LocatedHost::of(request.drain_host, request.drain_aliases, request.fingerprint,
+                              request.drain_names));
+  Capacity capacity(requested_, snapshot.holders, response, std::move(aliases), others);
   known_ = requested_;
   own_instances_.clear();
   cost_.clear();
@@ -239,7 +239,7 @@ std::optional<Capacity> CapacityReader::take(const Snapshot& snapshot, const Txn
     own_instances_.insert(prefixes.begin(), prefixes.end());
     cost_ += service + "=" + std::to_string(prefixes.size()) + "\n";
   }
-  revision_ = answer.revision;
+  revision_ = response.revision;
   return capacity;
 }
 

@@ -15,16 +15,16 @@ namespace conclave::rollout {
 // Sorts instances by their machine. A machine goes by the name of its RolloutRequest::drain_host.
 class Aliases {
  public:
-  void add(KnownMachine machine);
+  void add(LocatedHost machine);
   // Whether `host` is an address or a name of a machine that has named more than one.
   bool has(const std::string& host) const { return with_aliases_.contains(host); }
   // An instance on a machine that was not added goes by the host in its address.
-  std::string machine_of(const Location& instance) const;
+  std::string host_of(const Location& instance) const;
   // Returns the position of the instance's machine among those that were added with a host.
   std::optional<std::size_t> find(const Location& instance) const;
 
  private:
-  std::vector<KnownMachine> machines_;
+  std::vector<LocatedHost> machines_;
   // The index in `machines_` for each address, name and fingerprint, so that a large fleet needs no
   // comparison of every instance with every machine.
   std::multimap<std::string, std::size_t> indices_;
@@ -42,7 +42,7 @@ class Capacity {
   // So do those that hold a permit of another rollout (`others`), but not in each other's eyes:
   // they are away already, and could otherwise wait for each other for ever.
   Capacity(const std::vector<RolloutPlan::KeepUp>& terms, const std::vector<Holder>& holders,
-           const TxnResult& answer, Aliases aliases = {}, const std::vector<Holder>& others = {});
+           const TxnResult& response, Aliases aliases = {}, const std::vector<Holder>& others = {});
 
   // Counts the instances of each service that are up, including those on machines with a permit.
   std::vector<std::int64_t> instances_up() const;
@@ -92,7 +92,7 @@ class Capacity {
   std::optional<RolloutRefusal> obstacle(const Service& service, const Machine& machine) const;
 
   std::vector<Service> services_;
-  std::set<std::string> known_machines_;
+  std::set<std::string> known_hosts_;
   std::set<std::string> counted_permits_;
   // The id of a host that holds a permit but gave no drain_host, so its machine is unknown.
   std::string unknown_holder_;
@@ -106,7 +106,7 @@ class CapacityReader {
   void request(Txn& txn) { Capacity::request(requested_ = wanted_, txn); }
   // Parses the reply to request(). Returns nullopt if the request read no services, or if the plan
   // has since changed which services must keep how many instances up.
-  std::optional<Capacity> take(const Snapshot& snapshot, const TxnResult& answer,
+  std::optional<Capacity> take(const Snapshot& snapshot, const TxnResult& response,
                                const RolloutRequest& request,
                                const std::vector<Holder>& others = {});
   // Whether the host must read the instances of `services` before it can decide. If so, the next

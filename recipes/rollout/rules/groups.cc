@@ -181,8 +181,8 @@ std::vector<std::string> elections_in(const std::vector<std::string>& lines) {
   return names;
 }
 
-KnownMachine machine_guessed_from(const Holder& permit) {
-  KnownMachine machine = KnownMachine::of_permit(permit);
+LocatedHost host_guessed_from(const Holder& permit) {
+  LocatedHost machine = LocatedHost::of_permit(permit);
   for (const std::string& name : {permit.address, permit.id}) {
     if (const auto host = registry::checked_host(name)) machine.hosts.push_back(*host);
   }
@@ -190,7 +190,7 @@ KnownMachine machine_guessed_from(const Holder& permit) {
 }
 
 bool is_permit_at(const Holder& permit, const std::vector<std::string>& hosts) {
-  const KnownMachine machine = machine_guessed_from(permit);
+  const LocatedHost machine = host_guessed_from(permit);
   return std::ranges::any_of(hosts, [&machine](const std::string& host) {
     return match(machine, {.host = host}) == Match::yes;
   });
@@ -199,7 +199,7 @@ bool is_permit_at(const Holder& permit, const std::vector<std::string>& hosts) {
 std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& snapshot,
                                              const GroupSurvey& survey, std::int64_t now_ms,
                                              std::string* short_group) {
-  if (auto busy = machine_obstacle(snapshot, survey, now_ms)) return busy;
+  if (auto busy = host_obstacle(snapshot, survey, now_ms)) return busy;
   if (snapshot.plan.value().terms.ignore_groups) return std::nullopt;
   std::vector<Holder> permits = snapshot.holders;
   permits.append_range(survey.other_permits);

@@ -63,7 +63,7 @@ struct GroupSurvey {
   std::vector<Compare> guards{};  // These compares fail once another rollout admits a host.
   // A busy rollout would make `guards` fail again and again. So a host that can surely be spared
   // uses only the compares that fail once another rollout may have admitted its own machine.
-  std::vector<Compare> machine_guards{};
+  std::vector<Compare> host_guards{};
   bool needs_all_guards = true;
   std::vector<OtherRun> own_runs{};
   std::string reboot_mode{};               // See Holder::reboot_mode.
@@ -82,7 +82,7 @@ struct GroupSurvey {
   // RolloutRequest::drain_aliases and drain_names.
   std::vector<std::string> aliases{};
   std::vector<std::string> shared_names{};
-  KnownMachine machine{};  // The host's machine, including those names.
+  LocatedHost machine{};  // The host's machine, including those names.
   // What keeps its instances and candidates out of service, in rollouts that the user may read.
   std::vector<Drain> own_drains{};
 
@@ -99,9 +99,9 @@ struct GroupSurvey {
 };
 
 std::vector<std::string> elections_in(const std::vector<std::string>& lines);
-// Like KnownMachine::of_permit(), but the host's id and address also count as the machine's names.
+// Like LocatedHost::of_permit(), but the host's id and address also count as the machine's names.
 // FleetLock, the library and a host that does not drain may say nothing else about their machine.
-KnownMachine machine_guessed_from(const Holder& permit);
+LocatedHost host_guessed_from(const Holder& permit);
 bool is_permit_at(const Holder& permit, const std::vector<std::string>& hosts);
 
 // Returns why the host must wait, if its machine is busy under another plan, or if the cluster,

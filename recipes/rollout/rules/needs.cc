@@ -18,12 +18,12 @@ void Needs::request(const Keys& keys, Txn& txn) {
   txn.success.emplace_back(Get{.key = keys.needs, .range_end = prefix_end(keys.needs)});
 }
 
-Needs Needs::read(const Keys& keys, const Snapshot& snapshot, const TxnResult& answer) {
+Needs Needs::read(const Keys& keys, const Snapshot& snapshot, const TxnResult& response) {
   Needs needs;
   needs.id_ = snapshot.id;
   needs.round_ = snapshot.round();
   needs.after_ = std::max(snapshot.plan_revision, snapshot.ended_revision);
-  for (const OpResult& result : answer.results) {
+  for (const OpResult& result : response.results) {
     for (const KeyValue& kv : std::get<GetResult>(result).kvs) {
       if (!kv.key.starts_with(keys.needs)) continue;
       const auto need = session::decode_record<Need>(session::Fields::of(kv.value));

@@ -20,7 +20,7 @@ class Needs {
  public:
   // Adds the reads to `txn`.
   static void request(const Keys& keys, Txn& txn);
-  static Needs read(const Keys& keys, const Snapshot& snapshot, const TxnResult& answer);
+  static Needs read(const Keys& keys, const Snapshot& snapshot, const TxnResult& response);
 
   // Whether every canary that is due has been refused, and no upgrade is under way that could help.
   bool are_canaries_stuck() const { return are_canaries_stuck_; }

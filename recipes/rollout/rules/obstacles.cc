@@ -52,8 +52,8 @@ RolloutRefusal recheck_obstacle(const Snapshot& snapshot, const std::string& wav
 }
 
 // Whether the stored result was written by a different machine that used the same host id.
-bool is_new_machine(const Record& record, const std::string& machine) {
-  return !machine.empty() && !record.machine.empty() && !is_same_machine(record.machine, machine);
+bool is_new_host(const Record& record, const std::string& machine) {
+  return !machine.empty() && !record.machine.empty() && !is_same_host(record.machine, machine);
 }
 
 std::optional<RolloutRefusal> wave_obstacle(const Snapshot& snapshot, const RolloutPlan& plan,
@@ -111,23 +111,23 @@ std::optional<RolloutRefusal> final_refusal(const Keys& keys, const Snapshot& sn
                           keys.name + " is not a standing plan: it has the version " + version};
   }
   const Record& record = snapshot.record;
-  const auto is_this_machine = [&request](const std::string& former) {
-    return is_same_machine(former, request.machine);
+  const auto is_this_host = [&request](const std::string& former) {
+    return is_same_host(former, request.machine);
   };
-  if (std::ranges::any_of(record.former_machines, is_this_machine)) {
+  if (std::ranges::any_of(record.former_hosts, is_this_host)) {
     return RolloutRefusal{Reason::done, snapshot.id + " is done with " + version +
                                             ", but another machine uses its id too"};
   }
   if (own != nullptr) {
     if (own->machine != request.machine) {
       return RolloutRefusal{
-          Reason::other_machine,
+          Reason::other_host,
           with_reason("another machine holds the permit of " + snapshot.id, own->machine)};
     }
     if (own->failure.empty()) return std::nullopt;
     return failed_host(snapshot.id, own->failure);
   }
-  if (record.state == RolloutHost::State::done && !is_new_machine(record, request.machine)) {
+  if (record.state == RolloutHost::State::done && !is_new_host(record, request.machine)) {
     return RolloutRefusal{Reason::done, snapshot.id + " is done with " + version};
   }
   if (record.state == RolloutHost::State::skipped) {

@@ -12,7 +12,7 @@ namespace conclave::rollout {
 namespace {
 
 // etcd takes 128 compares in a transaction by default.
-constexpr std::size_t kMostGuardedRollouts = 96;
+constexpr std::size_t kGuardedRolloutsMax = 96;
 constexpr std::int64_t kLongCheckMs = 600'000;
 
 // A check that fails is normal for a while after a boot. But if an operator has given the waiting
@@ -90,22 +90,22 @@ void add_other_plan(const Keys& keys, const std::vector<KeyValue>& kvs,
           Holder::decode(Keys::id_in(keys.unrepaired, kv.key), kv.value, kv.mod_revision);
       failed.rollout = keys.name;
       // The next attempt may need a reboot by another plan.
-      if (!at_work.contains(failed.id) && is_for_same_machine(failed, request))
+      if (!at_work.contains(failed.id) && is_for_same_host(failed, request))
         survey.failed_upgrades.push_back(std::move(failed));
     }
   }
-  if (survey.guards.size() >= kMostGuardedRollouts) return;
+  if (survey.guards.size() >= kGuardedRolloutsMax) return;
   survey.guards.push_back(no_admission);
   // The timer for reboots may know the machine under another id.
-  survey.machine_guards.push_back(is_standing ? no_admission : no_own_admission);
+  survey.host_guards.push_back(is_standing ? no_admission : no_own_admission);
 }
 
 // A fingerprint alone is not enough, because one machine may run the commands of many hosts.
-bool is_for_same_machine(const Holder& permit, const RolloutRequest& request) {
-  const KnownMachine own = KnownMachine::of(request.drain_host, request.drain_aliases,
-                                            request.fingerprint, request.drain_names);
+bool is_for_same_host(const Holder& permit, const RolloutRequest& request) {
+  const LocatedHost own = LocatedHost::of(request.drain_host, request.drain_aliases,
+                                          request.fingerprint, request.drain_names);
   if (permit.machine.empty()) return permit.id == request.id || is_permit_at(permit, own.hosts);
-  const bool has_same_system = is_same_machine(permit.machine, request.machine) ||
+  const bool has_same_system = is_same_host(permit.machine, request.machine) ||
                                (!own.fingerprint.empty() &&
                                 permit.fingerprint.starts_with(installation_in(own.fingerprint)));
   if (permit.id == request.id && has_same_system) return true;
@@ -115,17 +115,17 @@ bool is_for_same_machine(const Holder& permit, const RolloutRequest& request) {
     return has_same_directory || (permit.drain_host != request.drain_host &&
                                   is_same_network(permit.fingerprint, request.fingerprint));
   }
-  return is_of_machine(own, registry::canonical_host(permit.drain_host), permit.fingerprint,
-                       has_same_directory);
+  return is_of_host(own, registry::canonical_host(permit.drain_host), permit.fingerprint,
+                    has_same_directory);
 }
 
-std::optional<RolloutRefusal> machine_obstacle(const Snapshot& snapshot, const GroupSurvey& survey,
-                                               std::int64_t now_ms) {
+std::optional<RolloutRefusal> host_obstacle(const Snapshot& snapshot, const GroupSurvey& survey,
+                                            std::int64_t now_ms) {
   for (const OtherRun& run : survey.own_runs) {
     if (!must_wait_for(run, snapshot, survey.reboots(), now_ms)) continue;
     std::string text = "this machine holds a permit of ";
     text += run.permit.rollout.empty() ? "a rollout that this user may not read; to be safe, " +
-                                             needed_right("read", roots::kRollouts)
+                                             needed_permission("read", roots::kRollouts)
                                        : "the rollout " + run.permit.rollout;
     if (run.permit.is_counted()) text += "; repair it there first";
     if (!run.permit.may_reboot() && run.phase.kind == kCheckingActivity)

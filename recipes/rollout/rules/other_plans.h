@@ -19,12 +19,12 @@ void add_other_plan(const Keys& keys, const std::vector<KeyValue>& kvs,
                     const RolloutRequest& request, GroupSurvey& survey);
 
 // Whether a permit of another rollout is for the machine that makes `request`.
-bool is_for_same_machine(const Holder& permit, const RolloutRequest& request);
+bool is_for_same_host(const Holder& permit, const RolloutRequest& request);
 
 // Returns why the host must wait for its machine's run under another plan, or for the repair of an
 // upgrade that has failed there, or nullopt. The snapshot must have a plan.
-std::optional<RolloutRefusal> machine_obstacle(const Snapshot& snapshot, const GroupSurvey& survey,
-                                               std::int64_t now_ms);
+std::optional<RolloutRefusal> host_obstacle(const Snapshot& snapshot, const GroupSurvey& survey,
+                                            std::int64_t now_ms);
 
 // Whether another plan's reboot of this machine is under way, from its drain to its check. A
 // recheck needs no permit, but takes its turn too, because it would fail for the reboot.

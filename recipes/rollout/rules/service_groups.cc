@@ -12,12 +12,12 @@
 namespace conclave::rollout {
 namespace {
 
-constexpr std::size_t kAmpleMachines = 50;
+constexpr std::size_t kAmpleHosts = 50;
 
 // A machine that holds a permit.
 struct AbsentMachine {
   const Holder* permit;
-  KnownMachine machine;
+  LocatedHost machine;
 
   bool runs(const Location& instance) const { return match(machine, instance) == Match::yes; }
   bool is_in(const ServiceGroup& service) const {
@@ -33,8 +33,8 @@ struct AbsentMachine {
 
 // Machines behind different routers may have the same address. Only the first part of a fingerprint
 // survives a reboot, but clones share that part, so the address or the id has to agree too.
-bool is_of_machine(const KnownMachine& own, const std::string& host, const std::string& fingerprint,
-                   bool has_its_id) {
+bool is_of_host(const LocatedHost& own, const std::string& host, const std::string& fingerprint,
+                bool has_its_id) {
   if (!fingerprint.empty() && !own.fingerprint.empty()) {
     if (!own.fingerprint.starts_with(fingerprint.substr(0, fingerprint.find('/') + 1)))
       return false;
@@ -48,11 +48,11 @@ bool ServiceGroup::is_ample() const {
   for (const Location& instance : serving) {
     machines.emplace(instance.host, instance.origin.fingerprint);
   }
-  return machines.size() >= kAmpleMachines;
+  return machines.size() >= kAmpleHosts;
 }
 
 // The keys are sorted, so an instance's override key comes directly after the instance's own key.
-std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const KnownMachine& own,
+std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const LocatedHost& own,
                                          std::vector<Drain>* own_drains) {
   std::map<std::string, ServiceGroup> all;
   std::set<std::string> served_here;
@@ -68,7 +68,7 @@ std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const
         drain.service = name->service;
         drain.has_instance =
             kv != kvs.begin() && (kv - 1)->key == registry::instance_key(name->service, name->id);
-        if (kv->key == own_override_key || is_of_machine(own, drain.host, drain.fingerprint)) {
+        if (kv->key == own_override_key || is_of_host(own, drain.host, drain.fingerprint)) {
           drained_here.emplace(name->service, std::move(drain));
         } else {
           service.drains.push_back(std::move(drain));
@@ -112,11 +112,11 @@ std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const
 
 std::optional<RolloutRefusal> service_obstacle(const std::vector<ServiceGroup>& services,
                                                const std::vector<Holder>& permits,
-                                               const KnownMachine& own, const std::string& id,
+                                               const LocatedHost& own, const std::string& id,
                                                std::string* short_group) {
   std::vector<AbsentMachine> absent;
   absent.reserve(permits.size());
-  for (const Holder& permit : permits) absent.push_back({&permit, machine_guessed_from(permit)});
+  for (const Holder& permit : permits) absent.push_back({&permit, host_guessed_from(permit)});
   const auto stays = [&absent](const Location& instance) {
     return std::ranges::none_of(absent, [&](const auto& one) { return one.runs(instance); });
   };
@@ -126,7 +126,7 @@ std::optional<RolloutRefusal> service_obstacle(const std::vector<ServiceGroup>& 
     for (const AbsentMachine& other : absent) {
       const Holder& permit = *other.permit;
       const std::string host = other.machine.hosts.empty() ? "" : other.machine.hosts.front();
-      if (!other.is_in(service) || is_of_machine(own, host, permit.fingerprint, permit.id == id))
+      if (!other.is_in(service) || is_of_host(own, host, permit.fingerprint, permit.id == id))
         continue;
       text += permit.id + " holds a permit";
       if (permit.is_counted()) text += "; that host has failed, so repair or retire it";

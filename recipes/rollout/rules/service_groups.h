@@ -41,21 +41,21 @@ inline std::string repair_id(const std::string& service) {
 }
 
 // Whether a permit or a drain that names this host and fingerprint is of `own`.
-bool is_of_machine(const KnownMachine& own, const std::string& host, const std::string& fingerprint,
-                   bool has_its_id = false);
+bool is_of_host(const LocatedHost& own, const std::string& host, const std::string& fingerprint,
+                bool has_its_id = false);
 
 // Returns the services that would lose an instance if `own` were drained, or that fail on it.
 // `kvs` are the registry's keys, sorted. The entry of an election's leader is left out, because it
 // moves.
 // `own_drains` gets the machine's drains in the other services, in which it gets no requests.
-std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const KnownMachine& own,
+std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const LocatedHost& own,
                                          std::vector<Drain>* own_drains = nullptr);
 
 // Returns why `own`, whose host is `id`, must wait, or nullopt. `permits` are of all rollouts.
 // If the service lacks a host that has failed, `short_group` gets its group_id().
 std::optional<RolloutRefusal> service_obstacle(const std::vector<ServiceGroup>& services,
                                                const std::vector<Holder>& permits,
-                                               const KnownMachine& own, const std::string& id,
+                                               const LocatedHost& own, const std::string& id,
                                                std::string* short_group = nullptr);
 
 }  // namespace conclave::rollout

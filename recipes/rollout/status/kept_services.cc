@@ -30,13 +30,13 @@ std::string why_no_requests(const Instance& instance,
   return "is " + std::string(name_of(shown.status)) + (why.empty() ? "" : " (" + why + ")");
 }
 
-std::map<std::string, std::string> machines_by_id(const GetResult& keys) {
+std::map<std::string, std::string> hosts_by_id(const GetResult& keys) {
   std::map<std::string, std::string> machines;
   for (const KeyValue& kv : keys.kvs) {
     const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
     if (!name || name->kind != registry::EntryName::Kind::instance) continue;
     const Result<Instance> instance = registry::decode_instance(*name, kv);
-    if (instance) machines[name->id] = machine_of(*instance);
+    if (instance) machines[name->id] = host_of(*instance);
   }
   return machines;
 }
@@ -70,7 +70,7 @@ Result<std::optional<std::set<std::string>>> read_machines(Store& store) {
     if (name->kind == registry::EntryName::Kind::override_) {
       machines.insert(registry::host_mark_of(kv).host);
     } else if (const Result<Instance> instance = registry::decode_instance(*name, kv)) {
-      machines.insert(machine_of(*instance));
+      machines.insert(host_of(*instance));
     }
   }
   return std::optional(std::move(machines));
@@ -120,7 +120,7 @@ std::vector<std::string> find_lost_instances(Store& store, const std::string& se
   Get keys = read_prefix(registry::service_prefix(service));
   const Result<GetResult> now = session::read(store, keys);
   if (!now) return lost;
-  std::map<std::string, std::string> known = machines_by_id(*now);
+  std::map<std::string, std::string> known = hosts_by_id(*now);
   std::int64_t count = now->count;
   for (std::int64_t back = 1;
        back < std::min(now->revision, kHistoryRevisionsMax) && std::ssize(lost) < wanted;
@@ -133,7 +133,7 @@ std::vector<std::string> find_lost_instances(Store& store, const std::string& se
     if (std::exchange(count, counted->count) == counted->count) continue;
     const Result<GetResult> then = session::read(store, keys);
     if (!then) break;
-    const std::map<std::string, std::string> earlier = machines_by_id(*then);
+    const std::map<std::string, std::string> earlier = hosts_by_id(*then);
     // An instance that came back under a new id is not lost. So compare each machine's number of
     // instances then and now, and report only as many vanished ids as that number has dropped.
     std::map<std::string, std::int64_t> surplus;

@@ -16,7 +16,7 @@ using ResultKind = RolloutResult::Kind;
 
 constexpr const char* kOverdueReason = "it has passed its deadline";
 constexpr const char* kLateRecheckReason = "it has not reported its recheck within the deadline";
-constexpr std::size_t kMostFormerMachines = 8;
+constexpr std::size_t kFormerHostsMax = 8;
 
 std::vector<const Holder*> uncounted_late(const Snapshot& snapshot, std::int64_t now_ms) {
   std::vector<const Holder*> late;
@@ -138,8 +138,8 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token,
   // host already counts towards a wave, so this permit must not start the next wave.
   Record record = snapshot_.record;
   if (record.state == HostState::done) {
-    std::vector<std::string>& former = record.former_machines;
-    if (former.size() >= kMostFormerMachines) former.erase(former.begin());
+    std::vector<std::string>& former = record.former_hosts;
+    if (former.size() >= kFormerHostsMax) former.erase(former.begin());
     former.push_back(record.machine);
     record.state = HostState::due;
     record.reason = "it is a new machine";
@@ -164,7 +164,7 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token,
                 .fingerprint = request.fingerprint,
                 .drain_names = request.drain_names,
                 .services = std::move(services),
-                .former_machines = std::move(record.former_machines),
+                .former_hosts = std::move(record.former_hosts),
                 .reboot_mode = std::move(reboot_mode),
                 .notes_repair = true};
   if (!holder.machine.empty()) holder.serial = std::max(snapshot_.latest_serial + 1, now_ms_);
@@ -219,19 +219,18 @@ void Change::record(const Holder& holder, HostState state, const std::string& re
   }
   const bool begun = state != HostState::due || !holder.fresh;
   if (!begun) tally_.begun = std::max<std::int64_t>(tally_.begun - 1, 0);
-  write(holder.id,
-        Record{.state = state,
-               .begun = begun,
-               .attempts = holder.attempt,
-               .zone = holder.zone,
-               .machine = holder.machine,
-               .reason = reason,
-               .ended_ms = now_ms_,
-               .took_ms = std::max<std::int64_t>(now_ms_ - holder.since_ms, 0),
-               .address = holder.address,
-               .former_machines = holder.id == snapshot_.id ? snapshot_.record.former_machines
-                                                            : holder.former_machines,
-               .output = state == HostState::failed ? holder.output : ""});
+  write(holder.id, Record{.state = state,
+                          .begun = begun,
+                          .attempts = holder.attempt,
+                          .zone = holder.zone,
+                          .machine = holder.machine,
+                          .reason = reason,
+                          .ended_ms = now_ms_,
+                          .took_ms = std::max<std::int64_t>(now_ms_ - holder.since_ms, 0),
+                          .address = holder.address,
+                          .former_hosts = holder.id == snapshot_.id ? snapshot_.record.former_hosts
+                                                                    : holder.former_hosts,
+                          .output = state == HostState::failed ? holder.output : ""});
   const RolloutPlan& plan = snapshot_.plan.value().terms;
   if (state == HostState::due) {
     // This host returns its permit without having upgraded. The wave's second health checks cannot

@@ -27,7 +27,7 @@ struct Drain {
   // True if the upgrade need not wait for this service instance to come back. That is the case if
   // the instance registered after the machine was taken out of service, or was not up at that time.
   bool is_late = false;
-  // See KnownMachine::fingerprint. It is empty under --drain-host alone, and in release 0.5.
+  // See LocatedHost::fingerprint. It is empty under --drain-host alone, and in release 0.5.
   std::string fingerprint{};
   // The digests_of() the upgrade's script and of its --until. Releases up to 0.7 store neither.
   std::vector<std::string> script{};

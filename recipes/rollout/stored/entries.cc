@@ -228,7 +228,7 @@ void Holder::describe(FieldCodec& codec) {
   codec.if_set("reboot_mode", reboot_mode);
   codec.if_set("timer", timer);
   codec.if_set("timer_ms", timer_ms);
-  codec.if_set("former_machines", former_machines);
+  codec.if_set("former_machines", former_hosts);
   codec.if_set("skip_reason", skip_reason);
   codec.if_set("stopping", stopping);
   codec.if_set("notes_repair", notes_repair);
@@ -253,7 +253,7 @@ void Record::describe(FieldCodec& codec) {
   codec.if_set("machine", machine);
   codec.if_set("reason", reason);
   codec.if_set("address", address);
-  codec.if_set("former_machines", former_machines);
+  codec.if_set("former_machines", former_hosts);
   codec.if_set("output", output);
 }
 

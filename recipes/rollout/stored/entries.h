@@ -188,11 +188,11 @@ struct Holder {
   bool is_recheck = false;     // A pending health check, not a real permit. Not stored.
   std::vector<std::string> drain_aliases{};
   std::vector<std::string> groups{};  // The cluster and elections that the host is a member of.
-  std::string fingerprint{};          // See KnownMachine::fingerprint.
-  std::vector<std::string> drain_names{};  // See KnownMachine::shared_names.
+  std::string fingerprint{};          // See LocatedHost::fingerprint.
+  std::vector<std::string> drain_names{};  // See LocatedHost::shared_names.
   std::vector<std::string> services{};     // Those that had an instance on the host's machine.
-  // A copy of Record::former_machines, for whoever ends this permit without reading that record.
-  std::vector<std::string> former_machines{};
+  // A copy of Record::former_hosts, for whoever ends this permit without reading that record.
+  std::vector<std::string> former_hosts{};
   std::string reboot_mode{};  // Whether the run reboots the machine. Empty if that is unknown.
   bool notes_repair = false;  // Its success deletes its key below Keys::unrepaired, unlike 0.11's.
   std::string rollout{};      // Set only in GroupSurvey::other_permits. Not stored.
@@ -234,7 +234,7 @@ struct Record {
   std::string address{};
   // Other machines that have already finished this version under the same host id. Without this
   // list, two machines sharing an id would each look newly installed, and would upgrade for ever.
-  std::vector<std::string> former_machines{};
+  std::vector<std::string> former_hosts{};
   std::string output{};  // The end of the upgrade's output, if it has failed.
 
   void describe(session::FieldCodec& codec);
@@ -336,7 +336,7 @@ struct Snapshot {
                      bool is_brief = false);
   // Builds a snapshot from the answer to request(). `timers` remembers the timers that this process
   // has seen so far, and `cluster` is the id of the cluster that answered. Errors: corrupt.
-  static Result<Snapshot> read(const Keys& keys, const std::string& id, const TxnResult& answer,
+  static Result<Snapshot> read(const Keys& keys, const std::string& id, const TxnResult& response,
                                machine::TimerWatch& timers, Instant now, std::uint64_t cluster = 0);
 };
 

@@ -13,7 +13,7 @@ namespace {
 constexpr std::chrono::seconds kReportTimeout(1);
 // A host that asks every few seconds stores an unchanged report only this often.
 constexpr std::int64_t kRepeatIntervalMs = 600'000;
-constexpr Duration kLongestRenewalInterval = std::chrono::seconds(3);
+constexpr Duration kRenewalIntervalMax = std::chrono::seconds(3);
 
 // Renews `lease`, or gets a new lease if that one is 0 or has expired. Returns 0 if there is none.
 LeaseId renewed_lease(Store& store, LeaseId lease, std::chrono::seconds ttl) {
@@ -45,9 +45,9 @@ void CheckIn::describe(session::FieldCodec& codec) {
 
 Result<TxnResult> HostReporter::commit(const Txn& txn, const std::string& key,
                                        Duration timeout) const {
-  Result<TxnResult> answer = order_.commit(store_, txn, key, timeout);
-  if (!answer && answer.error().code == Errc::unknown_outcome) is_in_doubt_ = true;
-  return answer;
+  Result<TxnResult> response = order_.commit(store_, txn, key, timeout);
+  if (!response && response.error().code == Errc::unknown_outcome) is_in_doubt_ = true;
+  return response;
 }
 
 bool HostReporter::write(const std::string& prefix, HostReport report, bool keeps_time,
@@ -91,7 +91,7 @@ void HostReporter::keep_reporting(const HostReport& report, std::chrono::seconds
         write(keys_.reports, report, /*keeps_time=*/true, lease)) {
       reported_on = lease;
     }
-  } while (sleep_for(std::min(Duration(ttl) / 3, kLongestRenewalInterval), stop));
+  } while (sleep_for(std::min(Duration(ttl) / 3, kRenewalIntervalMax), stop));
 }
 
 void HostReporter::withdraw() const {

@@ -117,11 +117,11 @@ Txn Snapshot::request(const Keys& keys, const std::string& id, const std::string
   return txn;
 }
 
-Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const TxnResult& answer,
+Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const TxnResult& response,
                                 machine::TimerWatch& timers, Instant now, std::uint64_t cluster) {
-  Snapshot snapshot{.revision = answer.revision, .id = id, .cluster = cluster};
+  Snapshot snapshot{.revision = response.revision, .id = id, .cluster = cluster};
   std::vector<const KeyValue*> entries;
-  for (const OpResult& result : answer.results) {
+  for (const OpResult& result : response.results) {
     const auto* got = std::get_if<GetResult>(&result);
     if (got == nullptr)
       return Error{Errc::corrupt, "the server's answer does not match the request"};

@@ -121,7 +121,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   void report(ClaimLost lost);
 
   void remove_key(RemoveKey remove);
-  void settle_last_commit(const std::vector<RemoveKey>& keys, Result<TxnResult>& answer);
+  void settle_last_commit(const std::vector<RemoveKey>& keys, Result<TxnResult>& response);
   void on_removed(bool own_key, Removed removed);
   bool is_overdue() const { return heartbeat_.is_overdue(executor()); }
   void check_heartbeat();

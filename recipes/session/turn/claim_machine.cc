@@ -17,13 +17,13 @@ void ClaimMachine::send(Instant now, Txn txn, std::string queue) {
       SendTxn{++request_, std::move(txn), now + kRequestTimeout, std::move(queue)});
 }
 
-void ClaimMachine::on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& answer) {
+void ClaimMachine::on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& response) {
   if (!pending_ || request != request_) return;
   pending_ = false;
-  if (underway() || phase_ == Phase::holding) return on_answer(moment, answer);
+  if (underway() || phase_ == Phase::holding) return on_answer(moment, response);
   if (phase_ != Phase::abandoned) return;
   phase_ = Phase::ended;
-  settle_abandoned(answer);
+  settle_abandoned(response);
 }
 
 void ClaimMachine::retry(Instant now, const Error& error) {

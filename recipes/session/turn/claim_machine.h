@@ -119,7 +119,7 @@ class ClaimMachine {
   virtual ~ClaimMachine() = default;
 
   virtual void start(Moment moment) = 0;
-  void on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& response);
   virtual void on_watch(Moment moment, WatchId watch, const WatchNotice& notice) = 0;
   virtual void on_timer(Moment moment) = 0;
   virtual void on_session_lost(const Error& reason) = 0;
@@ -147,8 +147,8 @@ class ClaimMachine {
 
   // These get the answer to the latest request: the first while the machine waits or holds, and the
   // second if the wait was abandoned. The phase is then `ended`.
-  virtual void on_answer(Moment moment, const Result<TxnResult>& answer) = 0;
-  virtual void settle_abandoned(const Result<TxnResult>& answer) = 0;
+  virtual void on_answer(Moment moment, const Result<TxnResult>& response) = 0;
+  virtual void settle_abandoned(const Result<TxnResult>& response) = 0;
   // Ends the wait, and removes the keys that it may have created.
   virtual void leave(Error error) = 0;
 

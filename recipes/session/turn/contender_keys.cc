@@ -49,9 +49,9 @@ Result<void> ContenderKeys::check_names() const {
   if (std::ranges::any_of(keys_, [](const OwnKey& own) { return own.name.empty(); })) {
     return Error{Errc::invalid_argument, "a name must not be empty"};
   }
-  if (size() <= kMostNames) return {};
+  if (size() <= kNamesMax) return {};
   return Error{Errc::invalid_argument,
-               formatted("at most {} locks can be taken at once", kMostNames)};
+               formatted("at most {} locks can be taken at once", kNamesMax)};
 }
 
 // The read fetches values too, because a server may omit leases from a keys-only response.
@@ -90,13 +90,14 @@ std::string ContenderKeys::queue_to_merge(bool needs_empty_queue) const {
   return config_.is_lock() && size() == 1 && !may_fail ? front().prefix : std::string();
 }
 
-void ContenderKeys::note_create_answer(const TxnResult& answer) {
-  create_revision_ = answer.succeeded ? answer.revision : 0;
-  for (const OpResult& own_key : answer.succeeded ? Reads() : reads_at(answer, 0)) {
+void ContenderKeys::note_create_response(const TxnResult& response) {
+  create_revision_ = response.succeeded ? response.revision : 0;
+  for (const OpResult& own_key : response.succeeded ? Reads() : reads_at(response, 0)) {
     const std::vector<KeyValue>& found = std::get<GetResult>(own_key).kvs;
     if (create_revision_ == 0 && !found.empty()) create_revision_ = found.front().create_revision;
   }
-  if ((answer.succeeded || create_revision_ != 0) && !is_uncertain()) creation_ = Creation::created;
+  if ((response.succeeded || create_revision_ != 0) && !is_uncertain())
+    creation_ = Creation::created;
 }
 
 void ContenderKeys::note_create_error(const Error& error) {
@@ -106,10 +107,10 @@ void ContenderKeys::note_create_error(const Error& error) {
   if (error.code == Errc::resource_exhausted && !is_uncertain()) creation_ = Creation::created;
 }
 
-bool ContenderKeys::remove_restored(const TxnResult& answer) {
+bool ContenderKeys::remove_restored(const TxnResult& response) {
   if (!config_.is_lock()) return false;
   bool found = false;
-  for (const OpResult& own_key : reads_at(answer, 0)) {
+  for (const OpResult& own_key : reads_at(response, 0)) {
     for (const KeyValue& kv : std::get<GetResult>(own_key).kvs) {
       if (is_uncertain() && kv.value == config_.value) continue;
       actions_.emplace_back(RemoveKey{kv.key, kv.create_revision});
@@ -143,15 +144,15 @@ Txn ContenderKeys::read_txn(bool serializable) {
   return txn;
 }
 
-std::pair<Reads, Reads> ContenderKeys::split_read(const TxnResult& answer) const {
-  const std::size_t count = answer.results.size();
-  return {reads_at(answer, count - 2 * size()), reads_at(answer, count - size())};
+std::pair<Reads, Reads> ContenderKeys::split_read(const TxnResult& response) const {
+  const std::size_t count = response.results.size();
+  return {reads_at(response, count - 2 * size()), reads_at(response, count - size())};
 }
 
-Reads ContenderKeys::reads_at(const TxnResult& answer, std::size_t first) const {
-  const std::size_t count = answer.results.size();
+Reads ContenderKeys::reads_at(const TxnResult& response, std::size_t first) const {
+  const std::size_t count = response.results.size();
   if (first > count || count - first < size()) return {};
-  const Reads reads = Reads(answer.results).subspan(first, size());
+  const Reads reads = Reads(response.results).subspan(first, size());
   const auto is_read = [](const OpResult& one) { return std::holds_alternative<GetResult>(one); };
   return std::ranges::all_of(reads, is_read) ? reads : Reads();
 }

@@ -66,21 +66,21 @@ class ContenderKeys {
   // Returns our queue's prefix if TxnMerger may merge create_txn() with other requests. Returns ""
   // if our compare is likely to fail, because then all the merged requests would have to be resent.
   std::string queue_to_merge(bool needs_empty_queue) const;
-  void note_create_answer(const TxnResult& answer);
+  void note_create_response(const TxnResult& response);
   void note_create_error(const Error& error);
   void note_unanswered_create() { creation_ = Creation::unanswered; }
   // A restored backup can bring back old keys with the same names as ours. This method deletes such
   // keys, and returns true if it found any. We cannot adopt an old key, because its value may say
   // "shared" while we want an exclusive lock.
-  bool remove_restored(const TxnResult& answer);
+  bool remove_restored(const TxnResult& response);
   std::int64_t create_revision() const { return create_revision_; }  // 0 if not known yet
 
   // Builds a transaction that reads our keys and the older keys in each queue. split_read() splits
   // the answer into these two groups.
   Txn read_txn(bool serializable = false);
-  std::pair<Reads, Reads> split_read(const TxnResult& answer) const;
+  std::pair<Reads, Reads> split_read(const TxnResult& response) const;
   // Returns one result per queue, starting at index `first`, or an empty span if any is missing.
-  Reads reads_at(const TxnResult& answer, std::size_t first) const;
+  Reads reads_at(const TxnResult& response, std::size_t first) const;
   std::optional<KeyLoss> loss_shown_by(const OpResult& own_key) const;
   std::optional<Predecessor> find_predecessor(Reads queues);
   // Call this if no predecessor was found. Returns true if another read_txn() is needed, either to

@@ -9,7 +9,7 @@ namespace conclave::session {
 namespace {
 
 // At most this many waiters watch the whole queue, because each release wakes all of them.
-constexpr std::int64_t kMostQueueFollowers = 4;
+constexpr std::int64_t kQueueFollowersMax = 4;
 // If a queue has more keys than this, its waiters skip the fast path. They would wait longer than
 // kFastPathWait anyway, and the fast path can cost an extra scan of the whole queue.
 constexpr std::int64_t kLongQueue = 2000;
@@ -32,7 +32,7 @@ bool FastPath::follow(const Predecessor& predecessor, std::int64_t revision) {
   state_ = State::following_predecessor;
   // Count the keys ahead. For a shared lock, `page.kvs` may omit readers, so use the queue's size.
   const std::int64_t ahead = config_.shared ? page.count - 1 : std::ssize(page.kvs);
-  if (!page.more && ahead <= kMostQueueFollowers && keys_.size() == 1) {
+  if (!page.more && ahead <= kQueueFollowersMax && keys_.size() == 1) {
     watch.key = predecessor.own.prefix;
     watch.range_end = prefix_end(watch.key);
     std::get<GetResult>(older_keys_).kvs = page.kvs;

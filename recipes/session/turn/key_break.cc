@@ -26,7 +26,7 @@ constexpr std::uint32_t kMoves = 2;
 // Counts for the only move of a leader whose session the breaker cannot follow.
 constexpr std::uint32_t kMoveForWholeTtl = 3;
 // Only the lease of a paused election is longer.
-constexpr Duration kLongestSession = std::chrono::hours(24 * 365 * 5);
+constexpr Duration kSessionMax = std::chrono::hours(24 * 365 * 5);
 
 std::string_view last_part(std::string_view key) {
   return key.substr(key.rfind('/') + 1);
@@ -133,7 +133,7 @@ Result<bool> write_break(Store& store, const Contender& holder, bool force, cons
   if (!force && id != 0)
     session = await_call<LeaseInfo>(store, deadline, &Store::lease_info, id, false);
   if (!session) return session.error();
-  if (is_leader(holder) && session->remaining > kLongestSession) {
+  if (is_leader(holder) && session->remaining > kSessionMax) {
     return Error{Errc::refused,
                  "the election is paused, so its leader would not be demoted: resume it first, or "
                  "add --force"};
@@ -147,10 +147,10 @@ Result<bool> write_break(Store& store, const Contender& holder, bool force, cons
   }
   write->txn.compares.append_range(with.compares);
   write->txn.success.append_range(with.success);
-  const Result<TxnResult> answer = commit(store, write->txn);  // not_found: the new lease ran out
-  if (!answer && answer.error().code != Errc::not_found)
-    return write->ttl ? of_move(answer.error()) : answer.error();
-  if (answer && answer->succeeded && write->ends_session) end_session(store, id, deadline);
+  const Result<TxnResult> response = commit(store, write->txn);  // not_found: the new lease ran out
+  if (!response && response.error().code != Errc::not_found)
+    return write->ttl ? of_move(response.error()) : response.error();
+  if (response && response->succeeded && write->ends_session) end_session(store, id, deadline);
   return true;
 }
 

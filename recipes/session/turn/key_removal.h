@@ -43,7 +43,7 @@ class KeyRemoval {
   explicit KeyRemoval(RemoveKey what) : what_(std::move(what)) {}
 
   void start(Instant now);
-  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response);
   void on_watch(Instant now, const WatchNotice& notice);
   void on_timer(Instant now);
 

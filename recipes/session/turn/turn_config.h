@@ -12,7 +12,7 @@
 namespace conclave::session {
 
 // The most locks that one contender may take, since a transaction is limited to 128 operations.
-constexpr std::size_t kMostNames = 32;
+constexpr std::size_t kNamesMax = 32;
 
 struct TurnConfig {
   std::string name;
@@ -35,7 +35,7 @@ struct TurnConfig {
   std::vector<std::string> names() const {
     std::vector<std::string> all{name};
     for (const std::string& other : also) {
-      if (all.size() > kMostNames) break;
+      if (all.size() > kNamesMax) break;
       if (std::ranges::find(all, other) == all.end()) all.push_back(other);
     }
     return all;

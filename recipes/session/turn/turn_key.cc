@@ -17,9 +17,9 @@ bool is_hex(std::string_view text) {
 
 std::string contender_key(std::string_view name, LeaseId lease, TurnKind kind,
                           std::uint64_t nonce) {
-  constexpr std::size_t kLongestSuffix = 39;
+  constexpr std::size_t kSuffixMax = 39;
   std::string key = queue_prefix(name);
-  key.reserve(key.size() + kLongestSuffix);
+  key.reserve(key.size() + kSuffixMax);
   key.append(hex(static_cast<std::uint64_t>(lease))).append("+");
   key.append(kind == TurnKind::lock ? kLockTag : kElectionTag).append("-").append(hex(nonce));
   return key;

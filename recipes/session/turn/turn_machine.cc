@@ -48,21 +48,21 @@ void TurnMachine::start(Moment moment) {
   create_key(moment.now);
 }
 
-void TurnMachine::on_answer(Moment moment, const Result<TxnResult>& answer) {
-  if (std::exchange(checks_election_, false)) return on_election_read(moment.now, answer);
-  if (!answer) return on_request_failed(moment.now, answer.error());
+void TurnMachine::on_answer(Moment moment, const Result<TxnResult>& response) {
+  if (std::exchange(checks_election_, false)) return on_election_read(moment.now, response);
+  if (!response) return on_request_failed(moment.now, response.error());
   answered_ = true;
   backoff_.reset();
-  if (phase_ != Phase::entering) return on_queue_read(moment, *answer);
-  if (!answer->succeeded) return on_key_not_created(moment.now, *answer);
-  on_key_created(moment, *answer);
+  if (phase_ != Phase::entering) return on_queue_read(moment, *response);
+  if (!response->succeeded) return on_key_not_created(moment.now, *response);
+  on_key_created(moment, *response);
 }
 
-void TurnMachine::on_key_created(Moment moment, const TxnResult& answer) {
-  keys_.note_create_answer(answer);
-  const Reads queues = keys_.reads_at(answer, 0);
+void TurnMachine::on_key_created(Moment moment, const TxnResult& response) {
+  keys_.note_create_response(response);
+  const Reads queues = keys_.reads_at(response, 0);
   if (queues.empty()) return leave(malformed_answer());
-  watch_own_key(answer.revision);
+  watch_own_key(response.revision);
   find_predecessor(moment, queues);
 }
 
@@ -131,13 +131,13 @@ void TurnMachine::reread_queue(Instant now) {
   send(now, keys_.read_txn());
 }
 
-void TurnMachine::on_queue_read(Moment moment, const TxnResult& answer) {
-  if (fast_path_.is_stale(moment.now, answer.revision)) return reread_queue(moment.now);
-  const auto [own_keys, queues] = keys_.split_read(answer);
+void TurnMachine::on_queue_read(Moment moment, const TxnResult& response) {
+  if (fast_path_.is_stale(moment.now, response.revision)) return reread_queue(moment.now);
+  const auto [own_keys, queues] = keys_.split_read(response);
   if (own_keys.empty() || queues.empty()) return retry(moment.now, malformed_answer());
-  check_own_keys(moment, own_keys, answer.revision);
+  check_own_keys(moment, own_keys, response.revision);
   if (phase_ == Phase::ended) return;
-  watch_own_key(answer.revision);
+  watch_own_key(response.revision);
   if (phase_ == Phase::waiting) find_predecessor(moment, queues);
 }
 
@@ -179,11 +179,11 @@ bool TurnMachine::check_for_election(Instant now, Reads queues) {
 }
 
 // Refuses the lock if the election has "m/" keys. If we lack permission to read them, keep waiting.
-void TurnMachine::on_election_read(Instant now, const Result<TxnResult>& answer) {
-  if (!answer && is_transient(answer.error().code)) return retry(now, answer.error());
-  if (!answer) expect_refusal();
+void TurnMachine::on_election_read(Instant now, const Result<TxnResult>& response) {
+  if (!response && is_transient(response.error().code)) return retry(now, response.error());
+  if (!response) expect_refusal();
   const std::string& name = keys_[checked_names_++].name;
-  if (!answer || read_at(*answer, 0).kvs.empty()) return reread_queue(now);
+  if (!response || read_at(*response, 0).kvs.empty()) return reread_queue(now);
   leave({Errc::refused, name + " is an election with hooks, and a lock in its queue would block a "
                                "failover; give the lock another name"});
 }
@@ -204,18 +204,18 @@ void TurnMachine::on_request_failed(Instant now, const Error& error) {
   retry(now, error);
 }
 
-void TurnMachine::on_key_not_created(Instant now, const TxnResult& answer) {
-  if (keys_.remove_restored(answer)) {
+void TurnMachine::on_key_not_created(Instant now, const TxnResult& response) {
+  if (keys_.remove_restored(response)) {
     return retry(now, {Errc::unavailable, "the store has brought back " + key()});
   }
-  keys_.note_create_answer(answer);
+  keys_.note_create_response(response);
   if (keys_.create_revision() != 0) {
     // An earlier attempt, whose response was lost, has created the key.
-    watch_own_key(answer.revision);
+    watch_own_key(response.revision);
     phase_ = Phase::waiting;
     return reread_queue(now);
   }
-  const Reads queues = keys_.reads_at(answer, keys_.size());
+  const Reads queues = keys_.reads_at(response, keys_.size());
   if (!needs_empty_queue_ || queues.empty()) {
     if (config_.enters_with.empty()) return leave(malformed_answer());
     return leave({Errc::mismatch, config_.enters_with + " is gone"});
@@ -292,9 +292,9 @@ void TurnMachine::leave(Error error) {
   if (awaits_create) phase_ = Phase::abandoned;
 }
 
-void TurnMachine::settle_abandoned(const Result<TxnResult>& answer) {
-  if (answer) keys_.note_create_answer(*answer);
-  if (!answer) keys_.note_create_error(answer.error());
+void TurnMachine::settle_abandoned(const Result<TxnResult>& response) {
+  if (response) keys_.note_create_response(*response);
+  if (!response) keys_.note_create_error(response.error());
   keys_.remove_if_created();
 }
 

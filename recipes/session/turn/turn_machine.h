@@ -36,27 +36,27 @@ class TurnMachine final : public ClaimMachine {
   void create_key(Instant now) {
     send(now, keys_.create_txn(needs_empty_queue_), keys_.queue_to_merge(needs_empty_queue_));
   }
-  void on_answer(Moment moment, const Result<TxnResult>& answer) override;
-  void on_key_created(Moment moment, const TxnResult& answer);
+  void on_answer(Moment moment, const Result<TxnResult>& response) override;
+  void on_key_created(Moment moment, const TxnResult& response);
   void watch_own_key(std::int64_t revision);
   void find_predecessor(Moment moment, Reads queues);
   void wait_behind(Instant now, const Predecessor& predecessor);
   void watch_predecessor();
   void reread_queue(Instant now);
-  void on_queue_read(Moment moment, const TxnResult& answer);
+  void on_queue_read(Moment moment, const TxnResult& response);
   void hold(Instant now);
 
   bool check_for_election(Instant now, Reads queues);
-  void on_election_read(Instant now, const Result<TxnResult>& answer);
+  void on_election_read(Instant now, const Result<TxnResult>& response);
 
   void on_request_failed(Instant now, const Error& error);
-  void on_key_not_created(Instant now, const TxnResult& answer);
+  void on_key_not_created(Instant now, const TxnResult& response);
   void on_watch_ended(Instant now, WatchId watch, const WatchNotice& notice);
   void check_own_keys(Moment moment, Reads own_keys, std::int64_t revision);
   void check_for_break(const OwnKey& own, const KeyValue& kv);
   void on_key_lost(Moment moment, OwnKey& own, KeyLoss loss);
   void leave(Error error) override;
-  void settle_abandoned(const Result<TxnResult>& answer) override;
+  void settle_abandoned(const Result<TxnResult>& response) override;
   void end(Error error);
 
   void on_fast_path_notice(Moment moment, const WatchNotice& notice);

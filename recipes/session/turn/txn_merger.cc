@@ -15,7 +15,7 @@ namespace {
 // Merge only if more than this many requests are in flight. With fewer, merging is slower.
 constexpr std::size_t kMergeThreshold = 8;
 // A transaction may have 128 operations, and each merged request has at most two.
-constexpr std::size_t kMostParts = 64;
+constexpr std::size_t kPartsMax = 64;
 // How long to collect requests before sending them. Wait longer while a merged transaction is in
 // flight, because its answer will trigger many new requests.
 constexpr Duration kLingerBehindMerge = std::chrono::milliseconds(1);
@@ -39,7 +39,7 @@ void TxnMerger::send(machine::SendTxn request, Store::Done<TxnResult> done) {
     return send_alone(std::move(part));
   }
   gathered_.push_back(std::move(part));
-  if (gathered_.size() == kMostParts) return send_gathered();
+  if (gathered_.size() == kPartsMax) return send_gathered();
   if (linger_timer_ != 0) return;
   const Duration linger = unanswered_merges_ > 0 ? kLingerBehindMerge : kLingerOfFirstMerge;
   linger_timer_ =
@@ -54,9 +54,9 @@ bool TxnMerger::overlaps_gathered(const std::string& queue) const {
 
 void TxnMerger::send_alone(Part part) {
   store_.txn(std::move(part.request.txn), part.request.deadline,
-             [self = shared_from_this(), done = std::move(part.done)](Result<TxnResult> answer) {
+             [self = shared_from_this(), done = std::move(part.done)](Result<TxnResult> response) {
                --self->unanswered_parts_;
-               done(std::move(answer));
+               done(std::move(response));
              });
 }
 
@@ -76,18 +76,18 @@ void TxnMerger::send_gathered() {
   ++unanswered_merges_;
   store_.txn(
       std::move(merged), deadline,
-      [self = shared_from_this(), parts = std::move(parts)](Result<TxnResult> answer) mutable {
+      [self = shared_from_this(), parts = std::move(parts)](Result<TxnResult> response) mutable {
         --self->unanswered_merges_;
-        self->on_answer(parts, std::move(answer));
+        self->on_answer(parts, std::move(response));
       });
 }
 
-void TxnMerger::on_answer(std::vector<Part>& parts, Result<TxnResult> answer) {
-  const bool is_refused = !answer && !machine::is_transient(answer.error().code);
+void TxnMerger::on_answer(std::vector<Part>& parts, Result<TxnResult> response) {
+  const bool is_refused = !response && !machine::is_transient(response.error().code);
   if (is_refused) paused_until_ = store_.executor().now() + kPauseAfterRefusal;
   // If a compare failed or the server rejected the transaction, resend each request alone. Do not
   // resend if the store is full: etcd returns an error then, but may have applied the write.
-  if (answer ? !answer->succeeded : is_refused && !machine::is_store_full(answer.error())) {
+  if (response ? !response->succeeded : is_refused && !machine::is_store_full(response.error())) {
     expect_refusal();  // send no `refused` event now; a resent request will cause it if needed
     for (Part& part : parts) send_alone(std::move(part));
     return send_gathered();
@@ -96,11 +96,11 @@ void TxnMerger::on_answer(std::vector<Part>& parts, Result<TxnResult> answer) {
   unanswered_parts_ -= parts.size();
   std::size_t next = 0;
   for (Part& part : parts) {
-    Result<TxnResult> own = TxnResult{answer ? answer->revision : 0, true, {}};
-    if (!answer) own = answer.error();
+    Result<TxnResult> own = TxnResult{response ? response->revision : 0, true, {}};
+    if (!response) own = response.error();
     const std::size_t end = next + part.request.txn.success.size();
-    for (; own && next < std::min(end, answer->results.size()); ++next) {
-      own->results.push_back(std::move(answer->results[next]));
+    for (; own && next < std::min(end, response->results.size()); ++next) {
+      own->results.push_back(std::move(response->results[next]));
     }
     part.done(std::move(own));
   }

@@ -40,7 +40,7 @@ class TxnMerger final : public std::enable_shared_from_this<TxnMerger> {
   bool overlaps_gathered(const std::string& queue) const;
   void send_alone(Part part);
   void send_gathered();
-  void on_answer(std::vector<Part>& parts, Result<TxnResult> answer);
+  void on_answer(std::vector<Part>& parts, Result<TxnResult> response);
 
   Store& store_;
   std::vector<Part> gathered_;

@@ -22,7 +22,7 @@ bool FailoverChecker::is_in_sync(const Replica& replica) const {
     return true;
   }
   // The store may have learnt of a later promotion only after that term had ended.
-  const election::Term* last = was_restored_ ? nullptr : snapshot_.memory.last_promoted();
+  const election::Term* last = was_restored_ ? nullptr : snapshot_.history.last_promoted();
   return last != nullptr && std::ranges::any_of(replica.has_data_of, [&](const std::string& key) {
            return election::term_id(key) == last->id;
          });
@@ -126,7 +126,7 @@ void FailoverChecker::on_paused(const PauseChange& change) {
   is_paused_ = true;
   paused_leader_ = nullptr;
   paused_fence_.reset();
-  if (!change.leader || !snapshot_.memory.pause || snapshot_.memory.pause->key.empty()) return;
+  if (!change.leader || !snapshot_.history.pause || snapshot_.history.pause->key.empty()) return;
   for (const Replica& replica : replicas_) {
     if (replica.promoted_on == change.leader->key) paused_leader_ = &replica;
   }
@@ -163,10 +163,10 @@ void FailoverChecker::check() {
     if (place_of(replica) != nullptr) last_queued_[&replica] = now();
   }
   const election::Snapshot before = std::exchange(snapshot_, snapshot_of(keys_, server_.store()));
-  if (snapshot_.memory_revision != before.memory_revision) memory_changed_at_ = now();
+  if (snapshot_.history_revision != before.history_revision) memory_changed_at_ = now();
   // A write-back needs a moment to reach a process that is already running.
   const Instant known_at = was_restored_ ? now() + 50ms : now();
-  for (const election::Term& term : snapshot_.memory.terms)
+  for (const election::Term& term : snapshot_.history.terms)
     recorded_.try_emplace(term.id, known_at);
   for (const auto& [key, kv] : server_.store().keys()) opened_at_.try_emplace(kv.lease, now());
   for (const Place& place : snapshot_.queue) queued_at_.try_emplace(place.kv.key, now());
@@ -209,7 +209,7 @@ void FailoverChecker::note_leader() {
   }
   const Place* head = snapshot_.queue.empty() ? nullptr : &snapshot_.queue.front();
   if (head == nullptr) return;
-  const election::Term* term = snapshot_.memory.find(head->term());
+  const election::Term* term = snapshot_.history.find(head->term());
   // A promotion that only the leader knows of is a term that the cluster cannot take into account.
   if (term != nullptr && term->promoted && !term->has_ended() && head->kv.key != leader_key_ &&
       (!was_restored_ || queued_at_[head->kv.key] > ended_at_)) {
@@ -236,9 +236,9 @@ void FailoverChecker::check_settled() {
   const Place* leader = snapshot_.acting_leader();
   if (leader == nullptr) return simulation_.fail("nobody leads any more");
   if (quiet_for() < 3s) return simulation_.fail("the memory does not come to rest");
-  if (snapshot_.memory.pause) return simulation_.fail("the pause does not end");
+  if (snapshot_.history.pause) return simulation_.fail("the pause does not end");
   // Each replica may have a term that awaits its demotion, and two unrecorded promotions.
-  if (snapshot_.memory.terms.size() > election::Memory::kTermsMax + 3 * replicas_.size() + 2) {
+  if (snapshot_.history.terms.size() > election::History::kTermsMax + 3 * replicas_.size() + 2) {
     simulation_.fail("old terms are not dropped");
   }
   for (const Replica& replica : replicas_) {

@@ -238,7 +238,7 @@ TEST(FailoverSimulation, AnAbandonedPositionDoesNotBecomeTheMarkOfAForcedLeader)
     simulation.advance(5s);
     EXPECT_EQ(simulation.leader(), &rewound);
     const election::Snapshot& snapshot = simulation.snapshot();
-    if (snapshot.observe(snapshot.memory, 0).leader_position() > rewound.position) {
+    if (snapshot.observe(snapshot.history, 0).leader_position() > rewound.position) {
       simulation.fail("the mark is too high");
     }
     return simulation.report;
@@ -289,13 +289,13 @@ TEST(FailoverSimulation, ATermThatIsRecordedLateDoesNotEndTheRunningOne) {
     simulation.step_down();
     simulation.advance(2s);
     // This is what the store has if the write of an earlier, short term has come first.
-    election::Memory memory = simulation.snapshot().memory;
-    const election::TermId running = std::exchange(memory.terms.back().id, 2);
-    memory.terms.back().candidate = "another";
-    memory.terms.back().ended_ms = 1;
-    simulation.remember(memory);
+    election::History history = simulation.snapshot().history;
+    const election::TermId running = std::exchange(history.terms.back().id, 2);
+    history.terms.back().candidate = "another";
+    history.terms.back().ended_ms = 1;
+    simulation.remember(history);
     simulation.advance(2s);
-    if (simulation.snapshot().memory.terms.back().id != running) {
+    if (simulation.snapshot().history.terms.back().id != running) {
       simulation.fail("the running term is not the latest");
     }
     return simulation.report;

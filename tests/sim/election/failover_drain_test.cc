@@ -26,7 +26,7 @@ SeedRun calm_run(election::Rank max_lag, const std::function<void(FailoverSimula
 }
 
 DrainKind drain_verdict(const FailoverSimulation& simulation) {
-  return election::decide_drain(simulation.snapshot(), simulation.snapshot().memory).kind;
+  return election::decide_drain(simulation.snapshot(), simulation.snapshot().history).kind;
 }
 
 TEST(FailoverSimulation, ADrainedLeaderHandsOverOnceACandidateIsInService) {
@@ -54,7 +54,7 @@ TEST(FailoverSimulation, ADrainedLeaderWaitsUntilItsSuccessorIsReady) {
     const auto expect = [&](DrainKind kind, const std::function<void(election::Entry&)>& change) {
       election::Snapshot snapshot = drained;
       change(snapshot.queue.at(1).entry.value());
-      const DrainKind found = election::decide_drain(snapshot, snapshot.memory).kind;
+      const DrainKind found = election::decide_drain(snapshot, snapshot.history).kind;
       if (found != kind) simulation.fail("the wrong verdict about a successor");
     };
     expect(DrainKind::hand_over, [](election::Entry&) {});

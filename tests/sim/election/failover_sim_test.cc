@@ -141,11 +141,11 @@ TEST(FailoverSimulation, AReadingCostsOneWriteAndNoRead) {
     FailoverSimulation simulation(1, false, candidates);
     simulation.start_calm(100, 8s);
     const std::int64_t revision = simulation.snapshot().revision;
-    const std::int64_t memory_revision = simulation.snapshot().memory_revision;
+    const std::int64_t history_revision = simulation.snapshot().history_revision;
     simulation.server.traffic = {};
     simulation.advance(10s);
     EXPECT_LE(simulation.snapshot().revision - revision, candidates * 11);
-    EXPECT_EQ(simulation.snapshot().memory_revision, memory_revision);
+    EXPECT_EQ(simulation.snapshot().history_revision, history_revision);
     EXPECT_EQ(simulation.server.traffic.gets, 0);
   }
 }
@@ -176,10 +176,10 @@ TEST(FailoverSimulation, ForgetsOldTermsAndACandidateThatMissedThemAll) {
   simulation.fail_over(10s);
   for (int term = 2; term <= 22; ++term) {
     simulation.advance(1s);
-    const election::Memory& memory = simulation.snapshot().memory;
-    ASSERT_EQ(std::ssize(memory.terms), std::min(term, 20));
-    EXPECT_EQ(memory.terms.rbegin()[1].reason, term == 2 ? "quit" : "hand-over");
-    EXPECT_TRUE(memory.terms.rbegin()[1].demoted);
+    const election::History& history = simulation.snapshot().history;
+    ASSERT_EQ(std::ssize(history.terms), std::min(term, 20));
+    EXPECT_EQ(history.terms.rbegin()[1].reason, term == 2 ? "quit" : "hand-over");
+    EXPECT_TRUE(history.terms.rbegin()[1].demoted);
     EXPECT_EQ(std::ssize(simulation.snapshot().records), term <= 20 ? 3 : 2) << "term " << term;
     simulation.step_down();
   }
@@ -238,10 +238,10 @@ TEST(FailoverSimulation, TheGuardianHasADeadlineBeforeAPausedKeyIsTakenBack) {
     const ReplicaProcess& process = *simulation.leader()->process;
     EXPECT_FALSE(process.is_guarded());
     simulation.set_paused(false, 0s);
-    for (int step = 0; step < 10000 && simulation.snapshot().memory.pause; ++step) {
+    for (int step = 0; step < 10000 && simulation.snapshot().history.pause; ++step) {
       simulation.advance(100us);
     }
-    EXPECT_FALSE(simulation.snapshot().memory.pause);
+    EXPECT_FALSE(simulation.snapshot().history.pause);
     if (!process.is_guarded()) simulation.fail("the key can expire without a demotion");
     return simulation.report;
   };
@@ -285,7 +285,7 @@ TEST(FailoverSimulation, ANamesakeOnAnotherMachineDemotesOnlyItsOwnService) {
       EXPECT_TRUE(leader.takes_writes);
       EXPECT_FALSE(namesake.takes_writes);
       EXPECT_EQ(simulation.snapshot().queue.front().kv.lease, lease);
-      const election::Term* recorded = simulation.snapshot().memory.find(term);
+      const election::Term* recorded = simulation.snapshot().history.find(term);
       ASSERT_NE(recorded, nullptr);
       EXPECT_FALSE(recorded->has_ended() || recorded->demoted);
       simulation.set_paused(true);
@@ -304,11 +304,11 @@ TEST(FailoverSimulation, ForceOverridesTheMaximumLagAndSetsANewMark) {
     simulation.advance(8s);
     simulation.fail_over(2s);
     EXPECT_EQ(simulation.leader(), nullptr);
-    const election::Rank mark = simulation.snapshot().memory.leader_position();
+    const election::Rank mark = simulation.snapshot().history.leader_position();
     simulation.force_to_lead(chosen);
     simulation.advance(2s);
     if (simulation.leader() != &chosen) simulation.fail("the forced candidate does not lead");
-    if (simulation.snapshot().memory.leader_position() >= mark)
+    if (simulation.snapshot().history.leader_position() >= mark)
       simulation.fail("the old mark stays");
     return simulation.report;
   };
@@ -382,23 +382,23 @@ TEST(FailoverSimulation, ARunningFollowHookBreaksATie) {
 }
 
 TEST(FailoverRules, TermsOfOtherReleasesKeepTheMarkAndTheirLeaderInSync) {
-  election::Memory memory;
+  election::History history;
   for (election::TermId id = 2; id < 30; ++id) {
-    election::Term& term = memory.terms.emplace_back();
+    election::Term& term = history.terms.emplace_back();
     term.id = term.ended_ms = id;
     term.promoted = true;
     term.leader = "a";
     term.host = "host-a";
   }
-  memory.terms.front().position = 1000;
-  memory.trim();
-  EXPECT_EQ(memory.leader_position(), 1000);
+  history.terms.front().position = 1000;
+  history.trim();
+  EXPECT_EQ(history.leader_position(), 1000);
   election::Entry entry{.process = {.label = "a", .host = "host-a"},
                         .settings = {.must_follow = true},
                         .candidate = "1"};
-  EXPECT_TRUE(election::is_in_sync(memory, entry));
+  EXPECT_TRUE(election::is_in_sync(history, entry));
   entry.process.host = "host-b";
-  EXPECT_FALSE(election::is_in_sync(memory, entry));
+  EXPECT_FALSE(election::is_in_sync(history, entry));
 }
 
 TEST(FailoverSimulation, FindsEachPlantedBug) {

@@ -265,8 +265,8 @@ class FailoverSimulation final : public Simulation {
     const election::Entry record{.process = {.label = name, .host = name}, .candidate = name};
     apply(Put{.key = election::Keys(kElectionName).records + name, .value = record.encode()});
   }
-  void remember(const election::Memory& memory) {
-    apply(memory.put(election::Keys(kElectionName).memory));
+  void remember(const election::History& history) {
+    apply(history.put(election::Keys(kElectionName).history));
   }
   // The checker does not hear of it, because these tests break a pause on purpose.
   void set_paused(bool paused, Duration wait = 1s) {
@@ -458,7 +458,7 @@ class FailoverSimulation final : public Simulation {
       return false;
     }
     if (checker_.quiet_for() < 1s || operations_ > 0) return false;
-    count(checker_.snapshot().memory.pause ? "stores lost in a pause" : "stores lost");
+    count(checker_.snapshot().history.pause ? "stores lost in a pause" : "stores lost");
     checker_.on_restore();
     is_wiped ? wipe_store(server, false)
              : restore_store(server, std::exchange(backup, std::nullopt).value(), false);

@@ -149,7 +149,7 @@ void TasksProcess::on_no_task(const Error& error, const tasks::TakeConfig& confi
                               Instant asked_at) {
   const Errc code = error.code;
   if (code == Errc::not_found && config.until_empty) return checker_.found_empty(asked_at);
-  if (code == Errc::permission_denied && setting_.may_lack_right) return;
+  if (code == Errc::permission_denied && setting_.may_lack_permission) return;
   const bool is_over = code == Errc::timed_out || (code == Errc::unavailable && !setting_.is_calm);
   if (code == Errc::cancelled || code == Errc::session_lost ||
       (is_over && config.deadline != Instant::max()) ||

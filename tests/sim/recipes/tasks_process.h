@@ -24,7 +24,7 @@ struct TasksSetting {
   TasksChecker& checker;
   // No call gives up, and no worker hangs.
   bool is_calm = false;
-  bool may_lack_right = false;
+  bool may_lack_permission = false;
   bool has_names = false;  // Without names, all processes count as one worker; see restraint.h.
   std::function<void()> on_exit{};
   int sessions_lost = 0;

@@ -142,7 +142,7 @@ class StormyQueue final : public QueueSimulation {
     setting_.has_names = true;
     if (!has_groups) return;
     refuses_groups_ = world.chance(1, 8);
-    setting_.may_lack_right = world.chance(1, 4);
+    setting_.may_lack_permission = world.chance(1, 4);
     server.on_write = [this](const Txn& txn) { return on_write(txn); };
   }
 
@@ -171,9 +171,9 @@ class StormyQueue final : public QueueSimulation {
         fail("a worker keeps sending groups that the store refuses");
       return too_many_operations();
     }
-    const bool lacks_right =
-        setting_.may_lack_right && !ending && world.now().time_since_epoch() % 10s < 2s;
-    if (claims > 0 && lacks_right) {
+    const bool lacks_permission =
+        setting_.may_lack_permission && !ending && world.now().time_since_epoch() % 10s < 2s;
+    if (claims > 0 && lacks_permission) {
       count("right missing");
       return missing_right();
     }
@@ -184,7 +184,7 @@ class StormyQueue final : public QueueSimulation {
     }
     const int starts = report.counts["started"];
     Result<TxnResult> answer = server.store().txn(txn);
-    if (lacks_right && report.counts["started"] > starts)
+    if (lacks_permission && report.counts["started"] > starts)
       fail("a task has started without the right");
     return answer;
   }

@@ -32,7 +32,7 @@ class SiteSimulation {
     }
     for (const Machine& machine : machines_) check_admission(machine);
     for (const Machine& machine : machines_) {
-      permits_.add(rollout::KnownMachine::of_permit(holders_.at(machine.number)));
+      permits_.add(rollout::LocatedHost::of_permit(holders_.at(machine.number)));
     }
     for (Machine& machine : machines_) check_drain(machine);
     return std::move(report_);
@@ -159,8 +159,8 @@ class SiteSimulation {
 
   void check_admission(const Machine& machine) {
     rollout::NameFinder finder(
-        {.machine = rollout::KnownMachine::of(machine.name, {machine.name, machine.address},
-                                              machine.fingerprint, {}),
+        {.machine = rollout::LocatedHost::of(machine.name, {machine.name, machine.address},
+                                             machine.fingerprint, {}),
          .containers = machine.containers,
          .ports = machine.ports,
          .resolve = [](const std::string& host) { return std::vector{host}; }});
@@ -200,8 +200,8 @@ class SiteSimulation {
   void check_drain(Machine& machine) {
     const rollout::Holder& holder = holders_.at(machine.number);
     runner::DrainSurvey survey({.host = machine.name},
-                               rollout::KnownMachine::of(holder.drain_host, holder.drain_aliases,
-                                                         holder.fingerprint, holder.drain_names),
+                               rollout::LocatedHost::of(holder.drain_host, holder.drain_aliases,
+                                                        holder.fingerprint, holder.drain_names),
                                runner::DrainSurvey::Wanted::in_service);
     const auto drains = [&](const Placed& instance) {
       const std::size_t before = survey.targets().size();
@@ -214,7 +214,7 @@ class SiteSimulation {
       if (drains(instance) != is_taken) fail(machine, "drains against its admission", instance);
       const auto name = registry::parse_key(instance.kv.key).value();
       const auto location = rollout::Location::of_instance(name, instance.kv);
-      if (is_taken && permits_.machine_of(location) != machine.name) {
+      if (is_taken && permits_.host_of(location) != machine.name) {
         fail(machine, "has a permit that does not cover its instance", instance);
       }
     }

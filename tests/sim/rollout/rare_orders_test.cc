@@ -94,7 +94,7 @@ class RareRolloutOrders : public testing::Test {
     GroupSurvey survey{.needs_all_guards = false};
     add_other_plan(reboots_, std::get<GetResult>(keys.results.at(1)).kvs, request, survey);
     for (const Holder& permit : survey.other_permits) {
-      if (is_for_same_machine(permit, request)) survey.own_runs.push_back({permit});
+      if (is_for_same_host(permit, request)) survey.own_runs.push_back({permit});
     }
     AcquireMachine asker("r", request, false, ++seed_, AcquireMachine::Surveys::always);
     asker.start({Instant(), kNowMs});

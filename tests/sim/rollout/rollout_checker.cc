@@ -211,8 +211,8 @@ void RolloutChecker::check_stop() {
 
 void RolloutChecker::take_holder(const Event& event, const RolloutEvent& news) {
   const std::string id = rollout::Keys::id_in(keys_.holders, event.kv.key);
-  idle_since_[machine_of(id)] = event.type == Event::Type::put ? 0 : event.kv.mod_revision;
-  permit_changes_[machine_of(id)] = simulation_.world.now();
+  idle_since_[host_of(id)] = event.type == Event::Type::put ? 0 : event.kv.mod_revision;
+  permit_changes_[host_of(id)] = simulation_.world.now();
   if (event.type != Event::Type::put) {
     const rollout::Holder gone = known_.holders.at(id);
     known_.holders.erase(id);
@@ -276,7 +276,7 @@ void RolloutChecker::take_record(const Event& event, const RolloutEvent& news, I
         round.unchecked.insert(id);
     }
     // check_admission() makes sure that it is another machine.
-    if (was_done && !record.former_machines.empty()) {
+    if (was_done && !record.former_hosts.empty()) {
       is_new_machine_ = true;
       return simulation_.count("a new machine");
     }
@@ -340,9 +340,9 @@ void RolloutChecker::check_admission(const rollout::Holder& holder) {
   // Only the second rollout reboots under a standing plan with certainty.
   const bool may_harm = holder.id.ends_with(kDomain) && other_rollout_->known().plan &&
                         !other_rollout_->known().plan->aborted;
-  forbid(may_harm && other_rollout_->has_left_drained(machine_of(holder.id)),
+  forbid(may_harm && other_rollout_->has_left_drained(host_of(holder.id)),
          "for a reboot although it is away");
-  forbid(may_harm && other_rollout_->has_left_damaged(machine_of(holder.id)),
+  forbid(may_harm && other_rollout_->has_left_damaged(host_of(holder.id)),
          "for a reboot although its upgrade has failed");
   // The first wave stays open for the canaries, and for the hosts that go ahead of them.
   if (!known_.round.past_first_wave && std::ranges::any_of(plan.canaries, is_due)) return;
@@ -397,7 +397,7 @@ void RolloutChecker::check_majority(const rollout::Holder& holder) {
 void RolloutChecker::take_pair_override(const std::string& id, const KeyValue& kv) {
   pair_changes_[id] = simulation_.world.now();
   for (const rollout::Drain& drain : rollout::drains_in(kv)) {
-    if (machine_of(drain.id) != id) fail(drain.id + " has drained the instance of another machine");
+    if (host_of(drain.id) != id) fail(drain.id + " has drained the instance of another machine");
   }
 }
 
@@ -405,7 +405,7 @@ void RolloutChecker::take_pair_override(const std::string& id, const KeyValue& k
 void RolloutChecker::check_machine(const rollout::Holder& holder) {
   if (other_rollout_ == nullptr || overlooks_own_runs(holder.id)) return;
   for (const auto& [id, permit] : other_rollout_->known().holders) {
-    if (machine_of(id) != machine_of(holder.id)) continue;
+    if (host_of(id) != host_of(holder.id)) continue;
     const bool is_late =
         !permit.timer.empty() && simulation_.server.store().find(permit.timer) == nullptr;
     if (permit.version.empty() && (permit.is_counted() || is_late))
@@ -420,7 +420,7 @@ void RolloutChecker::check_pair(const rollout::Holder& holder) {
   const auto is_in_pair = [&store](const std::string& id) {
     return store.find(registry::instance_key(kPairService, id)) != nullptr;
   };
-  const std::string own = machine_of(holder.id);
+  const std::string own = host_of(holder.id);
   if (!is_in_pair(own) || store.find(registry::override_key(kPairService, own)) != nullptr ||
       simulation_.world.now() < pair_changes_[own] + kLatestArrival) {
     return;
@@ -428,7 +428,7 @@ void RolloutChecker::check_pair(const rollout::Holder& holder) {
   simulation_.count("pair checked");
   for (const State* state : {&known(), &other_rollout_->known()}) {
     for (const auto& [id, permit] : state->holders) {
-      if (machine_of(id) == own || !is_in_pair(machine_of(id))) continue;
+      if (host_of(id) == own || !is_in_pair(host_of(id))) continue;
       fail(holder.id + " takes the last instance of a service while " + id + " is away");
     }
   }

@@ -30,13 +30,13 @@ inline constexpr const char* kWorkerService = "worker";
 // The second rollout knows each machine by its id in the first one, followed by this.
 inline constexpr const char* kDomain = ".lan";
 
-inline std::string machine_of(const std::string& id) {
+inline std::string host_of(const std::string& id) {
   return id.substr(0, id.find(kDomain));
 }
 
 // As under release 0.7, both rollouts may work on these machines at once.
 inline bool overlooks_own_runs(const std::string& id) {
-  return machine_of(id) == "host-1" || machine_of(id) == "host-4";
+  return host_of(id) == "host-1" || host_of(id) == "host-4";
 }
 
 // Holds each revision against the promises of rollout.h. It uses the recipe's decoders, but none of

@@ -150,8 +150,8 @@ rollout::GroupSurvey RolloutProcess::survey() const {
   rollout::GroupSurvey survey{.groups = {cluster}};
   const ModelStore& store = simulation_.server.store();
   const RolloutRequest& request = computer_.options.request;
-  survey.machine = rollout::KnownMachine::of(request.drain_host, request.drain_aliases,
-                                             request.fingerprint, request.drain_names);
+  survey.machine = rollout::LocatedHost::of(request.drain_host, request.drain_aliases,
+                                            request.fingerprint, request.drain_names);
   const auto group_of = [&](const char* service) {
     std::vector<KeyValue> entries;
     for (const auto& [key, kv] : store.keys()) {
@@ -172,7 +172,7 @@ rollout::GroupSurvey RolloutProcess::survey() const {
   survey.reboot_mode = computer_.options.reboots ? rollout::kAlwaysReboots : rollout::kNeverReboots;
   if (computer_.options.reboots_if_needed) survey.reboot_mode = rollout::kRebootsIfNeeded;
   for (const rollout::Holder& permit : survey.other_permits) {
-    if (!overlooks_own_runs(request.id) && rollout::is_for_same_machine(permit, request))
+    if (!overlooks_own_runs(request.id) && rollout::is_for_same_host(permit, request))
       survey.own_runs.push_back({permit});
   }
   return survey;
@@ -485,7 +485,7 @@ void RolloutProcess::change_drain(DrainGoal goal) {
     stop_after_drain_ = goal == DrainGoal::drain && is_new ? present_stop() : "";
     if (!stop_after_drain_.empty()) simulation_.count("stopped during the drain");
     take(goal == DrainGoal::drain ? host().on_drained(ended, 0, lost)
-                                  : host().on_put_back(ended, 0, lost));
+                                  : host().on_requeue(ended, 0, lost));
   };
   const std::shared_ptr<DrainMachine> drainer = host().drainer(goal);
   if (goal == DrainGoal::drain) note_state_before_drain();
@@ -518,7 +518,7 @@ void RolloutProcess::change_drain(DrainGoal goal) {
         }
         go_on(ended, false);
       },
-      [this](const DrainMachine::Fact& fact) { host().on_drain_fact(fact); });
+      [this](const DrainMachine::Fact& fact) { host().on_drain_event(fact); });
   drain_ = driver;
   driver->start();
   if (goal == DrainGoal::undo) return;

@@ -93,7 +93,7 @@ class RolloutProcess final : public RecipeProcess {
   void settle();
   void reboot_if_needed();
   rollout::GroupSurvey survey() const;
-  std::string id() const { return machine_of(computer_.options.request.id); }
+  std::string id() const { return host_of(computer_.options.request.id); }
   // The override keys of the machine's past and present instances of kWorkerService, if they have a
   // drain of that rollout.
   std::set<std::string> workers_drained_by(const RolloutChecker& rollout) const;

@@ -279,7 +279,7 @@ class RolloutSimulation final : public Simulation {
   // Returns false if the store is full.
   bool identify(RolloutComputer& computer) {
     RolloutRequest& request = computer.options.request;
-    const std::string id = machine_of(request.id);
+    const std::string id = host_of(request.id);
     request.fingerprint = id + "/" + id + "-boot-" + std::to_string(boots_[id]);
     const Put worker{.key = worker_key(id), .value = "address=" + request.drain_host + ":84\n"};
     if (!commit({.success = {worker}})) return false;
@@ -372,12 +372,12 @@ class RolloutSimulation final : public Simulation {
     if (process.executor().crashed()) return;
     const Duration outage = world.between(1s, !ending && world.chance(1, 3) ? 60s : 5s);
     const RolloutRequest& request = process.computer().options.request;
-    const std::string id = machine_of(request.id);
+    const std::string id = host_of(request.id);
     if (reboots_) apply(Delete{.key = worker_key(id)});
     ++boots_[id];
     for (const auto& each : processes_) {
       RolloutComputer& computer = each->computer();
-      const bool is_on_machine = machine_of(computer.options.request.id) == id &&
+      const bool is_on_machine = host_of(computer.options.request.id) == id &&
                                  computer.options.request.machine == request.machine;
       if (!is_on_machine || each->executor().crashed()) continue;
       each->executor().crash();

@@ -133,7 +133,7 @@ TEST_F(TasksOnStore, AnOutageDoesNotCountAsAnAttempt) {
 
 TEST_F(TasksOnStore, TheLargestValuesFit) {
   open();
-  const std::string payload(Task::kLargestPayload, 'p');
+  const std::string payload(Task::kPayloadMax, 'p');
   const std::string checkpoint(Task::kLargestCheckpoint, 'c');
   ASSERT_FALSE(
       queue_->add(numbered(50, payload, std::string(250, '/')), {.skip_done = true}).error);
@@ -168,7 +168,7 @@ TEST_F(TasksOnStore, OnAFullStoreAddReportsPartialSuccessAndRemovalStillWorks) {
   open({"--quota-backend-bytes", "8000000"});
   ASSERT_FALSE(queue_->add({NewTask{"first"}}).error);
   Task task = TaskWorker(*session_, "q").take().value();
-  const AddReport report = queue_->add(numbered(2000, std::string(Task::kLargestPayload / 2, 'p')));
+  const AddReport report = queue_->add(numbered(2000, std::string(Task::kPayloadMax / 2, 'p')));
   const Error error = report.error.value_or(Error{Errc::refused, "none"});
   EXPECT_EQ(error.reason, ErrorReason::store_full) << error;
   EXPECT_TRUE(task.finish());

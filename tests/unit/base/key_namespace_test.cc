@@ -63,7 +63,7 @@ TEST(AdvisedCommand, NamesTheNamespaceOfTheProgram) {
 }
 
 TEST(AdvisedCommand, ARightHasTheNamespaceInItsKey) {
-  const auto text = [] { return needed_right("read", "+svc/"); };
+  const auto text = [] { return needed_permission("read", "+svc/"); };
   expect_in_namespace(
       "a b/", text,
       "the user needs: conclave role grant-permission ROLE read 'a b/+svc/' --prefix");

@@ -140,12 +140,12 @@ TEST(HostLookups, ALookupThatHangsHoldsUpNoOther) {
     HostLookups lookups;
     lookups.ask("silent.test");
     lookups.ask("twice");
-    const auto answers = lookups.await_answers(late, {});
+    const auto answers = lookups.await_responses(late, {});
     if (answers.size() != 1 || answers[0].host != "twice" || !answers[0].addresses) return false;
     std::stop_source stop;
     stop.request_stop();
-    return lookups.await_answers(late, stop.get_token()).empty() &&
-           lookups.await_answers(BootClock::now() + std::chrono::milliseconds(1), {}).empty() &&
+    return lookups.await_responses(late, stop.get_token()).empty() &&
+           lookups.await_responses(BootClock::now() + std::chrono::milliseconds(1), {}).empty() &&
            lookups.is_busy();
   });
 }
@@ -154,7 +154,7 @@ TEST(HostLookups, ADroppedQuestionForIpv6DoesNotHoldBackTheOtherAddress) {
   expect_in_own_network([] {
     HostLookups lookups;
     lookups.ask("ipv4.test");
-    const auto answers = lookups.await_answers(BootClock::now() + std::chrono::seconds(20), {});
+    const auto answers = lookups.await_responses(BootClock::now() + std::chrono::seconds(20), {});
     return answers.size() == 1 && answers[0].addresses &&
            answers[0].addresses->front().ip() == "127.0.0.7" && !lookups.is_busy();
   });

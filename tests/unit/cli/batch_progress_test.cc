@@ -49,9 +49,9 @@ TEST(BatchProgress, GivesNoTimeWhileOnlyRetriesAreLeft) {
 TEST(BatchProgress, NamesAMachineOnlyIfItHasMostFailures) {
   std::vector<TaskInfo> failed;
   for (const char* host : {"a", "b", "a", "c", "b", "a"}) failed.emplace_back().worker.host = host;
-  EXPECT_EQ(suspect_machine(failed), "");
+  EXPECT_EQ(suspect_host(failed), "");
   failed.push_back(failed.back());
-  EXPECT_EQ(suspect_machine(failed), "4 of the 7 failed tasks have made their last attempt on a");
+  EXPECT_EQ(suspect_host(failed), "4 of the 7 failed tasks have made their last attempt on a");
 }
 
 }  // namespace

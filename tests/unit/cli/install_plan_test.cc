@@ -26,7 +26,7 @@ struct InstallPlanTest : testing::Test {
   }
 
   KeyPair authority{.key = new_key()};
-  MachineFacts machine{
+  HostFacts machine{
       .now = std::time(nullptr), .host_name = "App.example.com", .has_member_address = true};
 };
 
@@ -39,18 +39,18 @@ TEST_F(InstallPlanTest, NamesAWrongClock) {
 
 TEST_F(InstallPlanTest, NeverDisplacesAStoreThatMayHaveData) {
   for (const auto store :
-       {MachineFacts::Store::used, MachineFacts::Store::unknown, MachineFacts::Store::stopped}) {
+       {HostFacts::Store::used, HostFacts::Store::unknown, HostFacts::Store::stopped}) {
     machine.store = store;
     EXPECT_TRUE(refusal(Bundle::Kind::member, "a", true).starts_with("the store in"));
     EXPECT_TRUE(refusal(Bundle::Kind::client, "app").starts_with("this machine has a store"));
     EXPECT_EQ(refusal(Bundle::Kind::client, "app", true), "");
     EXPECT_EQ(refusal(Bundle::Kind::member, "a").find("it is stopped") != std::string::npos,
-              store == MachineFacts::Store::stopped);
+              store == HostFacts::Store::stopped);
   }
 }
 
 TEST_F(InstallPlanTest, MovesAnUnusedStoreBeforeItWritesTheSettings) {
-  machine.store = MachineFacts::Store::unused;
+  machine.store = HostFacts::Store::unused;
   const auto is_move = [](const Change& one) { return std::holds_alternative<MoveFile>(one); };
   const std::vector<Change> first = *plan(Bundle::Kind::member, "a");
   EXPECT_EQ(std::ranges::count_if(first, is_move), 1);

@@ -67,7 +67,7 @@ class ClusterCheckTest : public CoreFixture {
 TEST_F(ClusterCheckTest, AsksOnceAndOnlyIfTheClientLivesForAWhile) {
   EXPECT_EQ(answer_after(ClusterCheck::kFirstDelay / 2, {}), 0);
   EXPECT_EQ(answer_after(ClusterCheck::kFirstDelay / 2, {{"a:1", 1}, {"b:1", 1}}), 2);
-  executor_.advance(2 * ClusterCheck::kLongestRetryPause);
+  executor_.advance(2 * ClusterCheck::kRetryPauseMax);
   EXPECT_EQ(network_.streams().size(), 2U);
   EXPECT_THAT(warnings_, testing::IsEmpty());
 }
@@ -83,7 +83,7 @@ TEST_F(ClusterCheckTest, WarnsOnceOfAnEndpointThatComesBackAsAnotherCluster) {
   answer_after(ClusterCheck::kFirstDelay, {{"a:1", 1}, {"b:1", 0}});
   EXPECT_THAT(warnings_, testing::IsEmpty());
   answer_after(ClusterCheck::kInterval, {{"a:1", 1}, {"b:1", 2}});
-  executor_.advance(2 * ClusterCheck::kLongestRetryPause);
+  executor_.advance(2 * ClusterCheck::kRetryPauseMax);
   EXPECT_THAT(warnings_, testing::ElementsAre(testing::HasSubstr(
                              "a:1 (cluster 1) and b:1 (cluster 2) are in different clusters")));
 }

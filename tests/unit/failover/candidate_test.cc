@@ -612,13 +612,13 @@ TEST_F(CandidateTest, APausedServiceIsNotDemotedAndItsNextProcessResumes) {
 // The callback of a program for release 0.2.0 may fail on a service that is not promoted.
 TEST_F(CandidateTest, OnlyAServiceThatOutlivesItsProcessIsDemotedForAnEarlierTerm) {
   for (const bool outlives : {true, false}) {
-    election::Memory memory;
-    election::Term& term = memory.terms.emplace_back();
+    election::History history;
+    election::Term& term = history.terms.emplace_back();
     term.id = term.ended_ms = 2;
     term.promoted = true;
     term.candidate = election::candidate_id("a", HolderInfo::of_this_process({}).host);
     Txn crash;
-    crash.success = {memory.put(election::Keys("db").memory)};
+    crash.success = {history.put(election::Keys("db").history)};
     ASSERT_TRUE(session::commit(store_, crash));
     std::atomic<int> attempts = 0;
     const CandidateOptions options{.on_demote = [&]() -> Result<void> {

@@ -105,8 +105,8 @@ std::vector<LossCase> loss_cases() {
 }
 
 bool is_loss(const LossCase& row, Occasion occasion) {
-  Memory memory;
-  Term& term = memory.terms.emplace_back();
+  History history;
+  Term& term = history.terms.emplace_back();
   term.id = term.ended_ms = kLeadersTerm;
   term.candidate = "leader";
   term.promoted = true;
@@ -123,7 +123,7 @@ bool is_loss(const LossCase& row, Occasion occasion) {
                      .position = row.keepers_position,
                      .provenance = {.history = row.keepers_history},
                      .synced = row.is_keeper_in_sync ? kLeadersTerm : 0};
-  return has_lost_data_of(occasion, memory, leader, keeper, row.promoted_at);
+  return has_lost_data_of(occasion, history, leader, keeper, row.promoted_at);
 }
 
 TEST(DataLoss, FollowsTheTable) {

@@ -105,9 +105,9 @@ TEST(Eligibility, OnlyACandidateThatCanLeadNowIsChosenAsSuccessor) {
     Snapshot snapshot = election_with(row);
     snapshot.drains[candidate_id("", "")] = {.host = "a", .revision = 1};
     const bool is_chosen = row.earliest == When::now;
-    EXPECT_EQ(better_than(snapshot, snapshot.memory, kAnyRanking) != nullptr, is_chosen);
-    EXPECT_EQ(successor_of_step_down(snapshot, snapshot.memory) != nullptr, is_chosen);
-    EXPECT_EQ(decide_drain(snapshot, snapshot.memory).successor != nullptr, is_chosen);
+    EXPECT_EQ(better_than(snapshot, snapshot.history, kAnyRanking) != nullptr, is_chosen);
+    EXPECT_EQ(successor_of_step_down(snapshot, snapshot.history) != nullptr, is_chosen);
+    EXPECT_EQ(decide_drain(snapshot, snapshot.history).successor != nullptr, is_chosen);
   }
 }
 
@@ -116,7 +116,7 @@ TEST(Eligibility, ADrainedLeaderPrefersAnUpgradedSuccessorThatIsQualified) {
   const auto successor = [](bool has_positions, std::int64_t rank, std::int64_t replay_lag = 0) {
     Snapshot snapshot = election_with(kCases[0]);
     snapshot.drains[candidate_id("", "")] = {.host = "a", .revision = 9};
-    Term& term = snapshot.memory.terms.emplace_back();
+    Term& term = snapshot.history.terms.emplace_back();
     term.promoted = true;
     term.position = 10;
     Entry& b = snapshot.queue.back().entry.value();
@@ -129,7 +129,7 @@ TEST(Eligibility, ADrainedLeaderPrefersAnUpgradedSuccessorThatIsQualified) {
     c.provenance.replay_lag = replay_lag;
     c.last_drain = 2;
     snapshot.queue.push_back({.kv = {.key = "c"}, .entry = c});
-    return decide_drain(snapshot, snapshot.memory).successor->kv.key;
+    return decide_drain(snapshot, snapshot.history).successor->kv.key;
   };
   EXPECT_EQ(successor(true, 10), "c");
   EXPECT_EQ(successor(true, 9), "b");
@@ -182,8 +182,10 @@ TEST(Eligibility, ACandidateThatNeverLeadsHoldsNobodyUp) {
     a.in_first_ttl = true;
     a.copies = 0;
     snapshot = {.ineligible = {a}, .records = snapshot.records};
-    const Verdict verdict = decide(
-        {.snapshot = &snapshot, .memory = snapshot.memory, .records = snapshot.records, .own = a});
+    const Verdict verdict = decide({.snapshot = &snapshot,
+                                    .history = snapshot.history,
+                                    .records = snapshot.records,
+                                    .own = a});
     EXPECT_EQ(verdict.reason, row.earliest ? Reason::better_absent : Reason::not_first);
   }
 }
@@ -197,7 +199,7 @@ TEST(Eligibility, ACandidateWithoutAServiceLeadsWhereNobodyHasAPosition) {
 // Under --copies 2, a leads, and b and c have all its data.
 Snapshot three_in_sync() {
   Snapshot snapshot{.ready = Signal{}};
-  Term& term = snapshot.memory.terms.emplace_back();
+  Term& term = snapshot.history.terms.emplace_back();
   term.id = 7;
   term.candidate = "a";
   term.promoted = true;
@@ -259,7 +261,7 @@ TEST(Eligibility, NobodyCouldTakeOverWhileAReplicaFetchesDataThatItHasLost) {
       c.reading.is_outdated = true;
       c.highest_position = 1000;
       c.position = position;
-      EXPECT_EQ(Holders(snapshot.memory, snapshot.records, 2).has_successor(snapshot),
+      EXPECT_EQ(Holders(snapshot.history, snapshot.records, 2).has_successor(snapshot),
                 position >= 1000)
           << position;
     }
@@ -280,13 +282,13 @@ TEST(Eligibility, StatusNotesEachLayoutInWhichReplicasThatNeverLeadCanBlockAFail
         entry.candidate = name;
         entry.position = never_leads ? 1001 : 1000;
         entry.follower.is_detached = name != "a";
-        entry.reading.after_term = snapshot.memory.terms.back().id;
+        entry.reading.after_term = snapshot.history.terms.back().id;
         CandidateStatus& one = status.aside.emplace_back();
         one.takes_part = true;
         one.never_leads = never_leads;
         one.copies = copies;
       }
-      const Holders holders(snapshot.memory, snapshot.records, copies);
+      const Holders holders(snapshot.history, snapshot.records, copies);
       const bool blocks = std::ssize(holders.possibly_ahead_of(snapshot.records.at("b"))) >= copies;
       const auto is_note = [](const summary::Finding& finding) {
         return finding.kind == "never_lead_may_block" && !finding.is_problem;

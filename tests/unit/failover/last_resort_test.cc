@@ -24,7 +24,9 @@ class LastResort : public testing::Test {
 
   Entry& a() { return snapshot_.queue[0].entry.value(); }
   Entry& b() { return snapshot_.queue[1].entry.value(); }
-  bool hands_over() const { return relief_for_last_resort(snapshot_, snapshot_.memory) != nullptr; }
+  bool hands_over() const {
+    return relief_for_last_resort(snapshot_, snapshot_.history) != nullptr;
+  }
   bool b_preempts() const { return Preemption({}).consider({}, snapshot_, "b").has_value(); }
 
   Snapshot snapshot_;

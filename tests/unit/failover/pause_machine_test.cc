@@ -26,11 +26,11 @@ std::optional<PauseChange> pause_with(Reason leaders_reason) {
   entry.settings.may_pause = entry.pause.is_confirmed = true;
   entry.pause.kept_key = turn.key;
   entry.set_reason(leaders_reason);
-  Memory memory;
-  memory.pause = Pause{.since_ms = 1, .key = turn.key, .lease = turn.lease};
+  History history;
+  history.pause = Pause{.since_ms = 1, .key = turn.key, .lease = turn.lease};
   std::vector<KeyValue> own{
       {.key = keys.entry_of(turn.key), .value = entry.encode(), .lease = 1},
-      {.key = keys.memory, .value = memory.put(keys.memory).value, .mod_revision = 5},
+      {.key = keys.history, .value = history.put(keys.history).value, .mod_revision = 5},
       {.key = keys.ready, .value = Signal{.key = turn.key}.encode()}};
 
   PauseMachine pausing({.name = "db"});
@@ -64,8 +64,8 @@ TEST(PauseMachine, DoesNotNameALeaderWhoseDemotionIsTriedAgain) {
 // How a pause ends whose writes fail with these errors, one after the other.
 Errc pause_whose_writes_fail(const std::vector<Errc>& failures) {
   const Keys keys("db");
-  const KeyValue memory{
-      .key = keys.memory, .value = Memory().put(keys.memory).value, .mod_revision = 5};
+  const KeyValue history{
+      .key = keys.history, .value = History().put(keys.history).value, .mod_revision = 5};
   machine::Clocks clocks{};
   PauseMachine pausing({.name = "db", .deadline = clocks.now + std::chrono::minutes(1)});
   pausing.start(clocks);
@@ -76,7 +76,7 @@ Errc pause_whose_writes_fail(const std::vector<Errc>& failures) {
         return ended->result.error().code;
       if (const auto* read = std::get_if<machine::SendGet>(&action)) {
         GetResult found{.revision = 7, .kvs = {}};
-        if (read->get.key != keys.queue) found.kvs = {memory};
+        if (read->get.key != keys.queue) found.kvs = {history};
         pausing.on_get(clocks, read->request, found);
       } else if (std::holds_alternative<machine::SendTxn>(action)) {
         pausing.on_txn(clocks, 0, Error{failures.at(writes++), "failed"});
@@ -124,7 +124,7 @@ class DelayedWriteTest : public testing::Test {
     GetResult found{.revision = 100, .kvs = {}};
     if (get.key == keys_.queue) return found;
     found.kvs = {{.key = keys_.entry(1, 1), .value = Entry().encode(), .lease = 1}};
-    if (memory_.mod_revision != 0) found.kvs.push_back(memory_);
+    if (history_.mod_revision != 0) found.kvs.push_back(history_);
     return found;
   }
   Result<TxnResult> answer(const Txn& txn, Writes writes) {
@@ -135,28 +135,28 @@ class DelayedWriteTest : public testing::Test {
   }
   bool apply(const Txn& txn) {
     for (const Compare& compare : txn.compares) {
-      if (compare.key == keys_.memory && compare.number != memory_.mod_revision) return false;
+      if (compare.key == keys_.history && compare.number != history_.mod_revision) return false;
     }
     const Put& put = std::get<Put>(txn.success.back());
-    if (!put.ignore_value) memory_.value = put.value;
-    ++memory_.mod_revision;
+    if (!put.ignore_value) history_.value = put.value;
+    ++history_.mod_revision;
     return true;
   }
   bool is_paused_in_the_end() {
     EXPECT_FALSE(delayed_.empty());
     for (const Txn& txn : std::exchange(delayed_, {})) apply(txn);
-    return Memory::decode(memory_.value).pause.has_value();
+    return History::decode(history_.value).pause.has_value();
   }
 
   const Keys keys_{"db"};
-  KeyValue memory_{
-      .key = keys_.memory, .value = Memory().put(keys_.memory).value, .mod_revision = 5};
+  KeyValue history_{
+      .key = keys_.history, .value = History().put(keys_.history).value, .mod_revision = 5};
   std::vector<Txn> delayed_;
 };
 
 TEST_F(DelayedWriteTest, NoPauseArrivesAfterResumeHasFoundNone) {
   for (const std::int64_t revision : {5, 0}) {
-    memory_.mod_revision = revision;
+    history_.mod_revision = revision;
     EXPECT_FALSE(run(/*resumes=*/false, Writes::delayed));
     EXPECT_FALSE(run(/*resumes=*/true, Writes::applied).value().changed);
     EXPECT_FALSE(is_paused_in_the_end()) << revision;

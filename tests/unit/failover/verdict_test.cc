@@ -503,9 +503,9 @@ Entry entry_of(const Machine& machine, const Row& row) {
 
 Snapshot election_of(const Row& row) {
   Snapshot snapshot{.given = row.given};
-  if (row.is_paused) snapshot.memory.pause.emplace();
+  if (row.is_paused) snapshot.history.pause.emplace();
   if (!row.is_first_term) {
-    Term& term = snapshot.memory.terms.emplace_back();
+    Term& term = snapshot.history.terms.emplace_back();
     term.id = term.ended_ms = kLastTerm;
     term.candidate = term.leader = row.last_leader;
     term.promoted = true;
@@ -529,14 +529,14 @@ std::string verdict_of_b(const Row& row, const Snapshot& snapshot) {
   const Entry own = with_copies_in_force(&snapshot, snapshot.records.at("b"));
   const Verdict verdict = decide(
       {.snapshot = &snapshot,
-       .memory = snapshot.memory,
+       .history = snapshot.history,
        .records = snapshot.records,
        .own = own,
        .stage = snapshot.is_head("b") ? Situation::Stage::choosing : Situation::Stage::campaigning,
        .queue_key = snapshot.find("b") != nullptr ? "b" : "",
        .is_behind = row.max_lag && !row.is_first_term &&
                     lag_of(own.position.value_or(0), kLastLeadersPosition) > row.max_lag,
-       .is_reading_overdue = row.waited >= 10s && !has_fresh_position(snapshot.memory, own),
+       .is_reading_overdue = row.waited >= 10s && !has_fresh_position(snapshot.history, own),
        .position_at_promotion = row.promoted_at,
        .clearance = {row.failsafe},
        .now = Instant{} + row.waited,
@@ -574,21 +574,21 @@ TEST(Verdict, WhoMayHaveWritesOfAnUnrecordedPromotionMustSyncAgain) {
           .max_lag = kAnyLag,
           .copies = 2};
       Snapshot snapshot = election_of(row);
-      Term term = std::exchange(snapshot.memory.terms, {}).front();
+      Term term = std::exchange(snapshot.history.terms, {}).front();
       term.chosen_at = kLastLeadersPosition;
       const auto add = [&](TermId id, const char* winner, bool is_promoted) {
         term.id = id;
         term.candidate = winner;
         term.promoted = is_promoted;
-        snapshot.memory.terms.push_back(term);
-        snapshot.memory.trim();
+        snapshot.history.terms.push_back(term);
+        snapshot.history.trim();
       };
       add(1, "a", true);
       add(2, each.winner, false);
       for (int i = 0; i < before; ++i) add(100 + i, "c", false);
       add(kLastTerm, "a", true);
       for (int i = 0; i < after; ++i) add(100 + i, "c", false);
-      EXPECT_LE(snapshot.memory.terms.size(), Memory::kTermsMax + 4);
+      EXPECT_LE(snapshot.history.terms.size(), History::kTermsMax + 4);
       for (auto& [name, record] : snapshot.records) record.reading.after_term = term.id;
       snapshot.records.at("b").synced = 1;
       snapshot.records.at("b").upstreams = each.upstreams;
@@ -676,7 +676,7 @@ TEST(StoredValues, TheEndOfATermKeepsItsWord) {
                                                            {withdrawn, "withdrawn"},
                                                            {re_elected, "re-elected"},
                                                            {unrecorded, "unknown"}};
-  Memory known;
+  History known;
   Term& term = known.terms.emplace_back();
   for (const auto& [end, word] : words) {
     term.set_why_ended(end);
@@ -685,10 +685,10 @@ TEST(StoredValues, TheEndOfATermKeepsItsWord) {
   }
   term.ended_ms = 1;
   term.set_why_ended(lost);
-  Memory merged = known;
+  History merged = known;
   term.reason = "of-a-later-release";
   merged.merge(known);
-  const Term read = Memory::decode(merged.put("key").value).terms.at(0);
+  const Term read = History::decode(merged.put("key").value).terms.at(0);
   EXPECT_EQ(read.why_ended(), other);
   EXPECT_EQ(read.reason, "of-a-later-release");
 }

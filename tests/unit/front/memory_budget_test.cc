@@ -240,7 +240,7 @@ TEST(PackedRangesTest, PackedResponsesReadTheSame) {
   EXPECT_EQ(header_in(expected).revision(), 7);
   for (etcdserverpb::TxnResponse* response : {&made, &relayed}) {
     std::string frame;
-    for (const std::string& piece : framed_pieces(*response)) frame += piece;
+    for (const std::string& piece : framed_chunks(*response)) frame += piece;
     ASSERT_EQ(message_bytes(frame), frame.size() - kFrameHeadBytes);
     etcdserverpb::TxnResponse read;
     ASSERT_TRUE(read.ParseFromString(frame.substr(kFrameHeadBytes)));

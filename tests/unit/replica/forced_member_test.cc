@@ -41,12 +41,12 @@ TEST(ForcedAddress, IsTheToldOneUnlessThatIsTheDefaultOrStale) {
   };
   EXPECT_TRUE(takes(Reach::elsewhere, "http://new:2380", Reach::from_others));
   EXPECT_FALSE(takes(Reach::elsewhere, "http://new:2380", Reach::from_others, /*is_first=*/true));
-  EXPECT_TRUE(takes(Reach::elsewhere, "http://127.0.0.1:12380", Reach::from_this_machine));
+  EXPECT_TRUE(takes(Reach::elsewhere, "http://127.0.0.1:12380", Reach::from_this_host));
   EXPECT_TRUE(takes(Reach::elsewhere, "http://nat:2380", Reach::elsewhere));
   EXPECT_FALSE(takes(Reach::elsewhere, "http://nat:2380", Reach::elsewhere, /*is_first=*/true));
-  EXPECT_FALSE(takes(Reach::elsewhere, "http://localhost:2380", Reach::from_this_machine));
+  EXPECT_FALSE(takes(Reach::elsewhere, "http://localhost:2380", Reach::from_this_host));
   EXPECT_FALSE(takes(Reach::from_others, "http://stale:2380", Reach::elsewhere));
-  EXPECT_FALSE(takes(Reach::from_others, "http://127.0.0.1:2380", Reach::from_this_machine));
+  EXPECT_FALSE(takes(Reach::from_others, "http://127.0.0.1:2380", Reach::from_this_host));
   EXPECT_FALSE(takes(Reach::from_others, "http://alias:2380", Reach::from_others));
 }
 

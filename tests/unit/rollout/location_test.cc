@@ -13,15 +13,15 @@
 namespace conclave::rollout {
 namespace {
 
-KnownMachine own_machine() {
-  KnownMachine machine = KnownMachine::of("10.0.0.7", {"10.0.0.7", "172.18.0.1", "Node7"}, "a/1",
-                                          {"pool", "203.0.113.1"});
+LocatedHost own_machine() {
+  LocatedHost machine = LocatedHost::of("10.0.0.7", {"10.0.0.7", "172.18.0.1", "Node7"}, "a/1",
+                                        {"pool", "203.0.113.1"});
   machine.host_name = "node7";
   return machine;
 }
 
 TEST(MachineMatch, AFingerprintFindsWhatHasAnotherAddress) {
-  const KnownMachine own = own_machine();
+  const LocatedHost own = own_machine();
   EXPECT_EQ(match(own, {"203.0.113.1", {"a/1"}}), Match::yes);
   EXPECT_EQ(match(own, {"pool", {"a/1"}}), Match::yes);
   EXPECT_EQ(match(own, {"127.0.0.1", {"a/1", true}}), Match::yes);
@@ -48,14 +48,14 @@ TEST(MachineMatch, TheAddressDecidesForContainersAndWithoutAFingerprint) {
   EXPECT_EQ(match(own_machine(), {"node7"}), Match::yes);
   EXPECT_EQ(match(own_machine(), {"203.0.113.1"}), Match::no);
   EXPECT_EQ(match(own_machine(), {"10.0.0.7", {"container/1", true}}), Match::yes);
-  const KnownMachine named = KnownMachine::of("127.0.0.2", {}, "", {});
+  const LocatedHost named = LocatedHost::of("127.0.0.2", {}, "", {});
   EXPECT_EQ(match(named, {"127.0.0.2", {"a/1", true}}), Match::yes);
   EXPECT_EQ(match(named, {"127.0.0.3", {"a/1", true}}), Match::no);
-  EXPECT_EQ(match(KnownMachine{}, {.is_writer = true}), Match::no);
+  EXPECT_EQ(match(LocatedHost{}, {.is_writer = true}), Match::no);
 }
 
 TEST(MachineMatch, APermitOutlastsAReboot) {
-  const auto holder = KnownMachine::of_permit(
+  const auto holder = LocatedHost::of_permit(
       {.drain_host = "10.0.0.7", .fingerprint = "a/1", .drain_names = {"203.0.113.1"}});
   EXPECT_EQ(match(holder, {"10.0.0.7", {"a/2", true}}), Match::yes);
   EXPECT_EQ(match(holder, {"203.0.113.1", {"a/2"}}), Match::yes);
@@ -74,7 +74,7 @@ TEST(MachineMatch, AHostNameCountsAlsoForAContainer) {
 
 TEST(MachineMatch, AnAddressThatAnOperatorHasNamedTakesAContainerOrAVirtualMachine) {
   const auto named = [](const char* host) {
-    return match(KnownMachine::of(host, {"10.0.0.7"}, "a/1", {}), {host, {"b/2", true}});
+    return match(LocatedHost::of(host, {"10.0.0.7"}, "a/1", {}), {host, {"b/2", true}});
   };
   EXPECT_EQ(named("172.17.0.2"), Match::yes);
   EXPECT_EQ(named("192.168.122.10"), Match::yes);

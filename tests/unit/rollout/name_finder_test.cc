@@ -26,7 +26,7 @@ class FindingNames : public testing::Test {
 
   // Returns the ids of the machine's instances.
   Ids find() {
-    LocalFacts facts{.machine = KnownMachine::of(drain_host_, {"10.0.0.7"}, "a/1", remembered_),
+    LocalFacts facts{.machine = LocatedHost::of(drain_host_, {"10.0.0.7"}, "a/1", remembered_),
                      .bridges = {"172.17.0.1"},
                      .containers = containers_,
                      .ports = {80}};

@@ -17,7 +17,7 @@ namespace {
 bool waits_for(OtherRun run, const std::string& version, const char* mode, int minute = 0) {
   const Snapshot snapshot{.plan = StoredPlan{.terms = {.version = version}}, .plan_revision = 5};
   const GroupSurvey survey{.own_runs = {std::move(run)}, .reboot_mode = mode};
-  return machine_obstacle(snapshot, survey, minute * 60'000LL).has_value();
+  return host_obstacle(snapshot, survey, minute * 60'000LL).has_value();
 }
 
 OtherRun other_run(const std::string& version, const char* mode, const char* phase) {
@@ -77,7 +77,7 @@ TEST(OtherPlans, OnlyALaterUpgradeRebootsAMachineWhoseUpgradeHasFailed) {
     const Snapshot snapshot{.plan = StoredPlan{.terms = {.version = version}, .round = round},
                             .record = {.begun = is_retry},
                             .plan_revision = ordered_at};
-    return machine_obstacle(snapshot, survey, 0).has_value();
+    return host_obstacle(snapshot, survey, 0).has_value();
   };
   EXPECT_FALSE(waits("2", 30, 8));
   EXPECT_TRUE(waits("", 30, 8));
@@ -98,9 +98,9 @@ TEST(OtherPlans, AnOverdueStandingUpgradeIsNotDisturbed) {
 TEST(OtherPlans, ARunThatDrainsTheWholeMachineGoesByItsFingerprint) {
   const Holder permit{.id = "b", .machine = "other", .fingerprint = "a/1"};
   RolloutRequest request{.id = "a", .machine = "own", .fingerprint = "a/1"};
-  EXPECT_FALSE(is_for_same_machine(permit, request));
+  EXPECT_FALSE(is_for_same_host(permit, request));
   request.drain_host = "10.0.0.7";
-  EXPECT_TRUE(is_for_same_machine(permit, request));
+  EXPECT_TRUE(is_for_same_host(permit, request));
 }
 
 TEST(OtherPlans, AnUpgradeMayLeaveItsRebootToAStandingPlan) {
@@ -112,7 +112,7 @@ TEST(OtherPlans, AMachineIsKnownByItsIdItsDirectoryOrItsAddress) {
   const std::string own = "a-11111111-000000000000000a";
   const std::string other_directory = "a-11111111-000000000000000b";
   const RolloutRequest request{.id = "a", .machine = own, .drain_host = "10.0.0.7"};
-  const auto is_own = [&](const Holder& permit) { return is_for_same_machine(permit, request); };
+  const auto is_own = [&](const Holder& permit) { return is_for_same_host(permit, request); };
   EXPECT_TRUE(is_own({.id = "a", .machine = other_directory}));
   EXPECT_TRUE(is_own({.id = "b", .machine = own}));
   EXPECT_TRUE(is_own({.id = "b", .machine = other_directory, .drain_host = "10.0.0.7"}));

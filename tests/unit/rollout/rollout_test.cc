@@ -186,7 +186,7 @@ TEST_F(RolloutTest, ABadReleaseStopsAtTheCanaryAndTheNextBeginsClean) {
   const RolloutPermit canary = ask("a").permit.value();
   EXPECT_EQ(ask("b").refusal.reason, Reason::wave_at_work);
   EXPECT_EQ(rollout.try_acquire({.id = "a", .machine = "twin"}).value().refusal.reason,
-            Reason::other_machine);
+            Reason::other_host);
   rollout.finish(canary, {RolloutResult::Kind::failure, "bad"}).value();
   rollout.order({.kind = Order::resume}).value();
   EXPECT_EQ(ask("b").refusal.reason, Reason::stopped);
@@ -493,17 +493,17 @@ TEST_F(RolloutTest, TheHostsOfEarlierVersionsAreNamedWhileTheFleetLacksSome) {
 }
 
 TEST(RolloutMachines, GoByTheMachineIdOrElseByTheStateDirectory) {
-  EXPECT_TRUE(is_same_machine("db-9a3f01c2-0123456789abcdee", "db-9a3f01c2-0123456789abcdef"));
-  EXPECT_FALSE(is_same_machine("db-9a3f01c3-0123456789abcdef", "db-9a3f01c2-0123456789abcdef"));
-  EXPECT_FALSE(is_same_machine("db-0-0123456789abcdee", "db-0-0123456789abcdef"));
+  EXPECT_TRUE(is_same_host("db-9a3f01c2-0123456789abcdee", "db-9a3f01c2-0123456789abcdef"));
+  EXPECT_FALSE(is_same_host("db-9a3f01c3-0123456789abcdef", "db-9a3f01c2-0123456789abcdef"));
+  EXPECT_FALSE(is_same_host("db-0-0123456789abcdee", "db-0-0123456789abcdef"));
 }
 
 TEST(RolloutMachines, StayTheSameWhenTheHostIsRenamed) {
-  EXPECT_TRUE(is_same_machine("web-1-9a3f01c2-0123456789abcdef", "db-9a3f01c2-0123456789abcdef"));
-  EXPECT_TRUE(is_same_machine("web-1-0-0123456789abcdef", "db-0-0123456789abcdef"));
-  EXPECT_FALSE(is_same_machine("east-1-a", "west-1-a"));
-  EXPECT_FALSE(is_same_machine("00000001-0000-1000-8000-0123456789ab",
-                               "00000002-0000-1000-8000-0123456789ab"));
+  EXPECT_TRUE(is_same_host("web-1-9a3f01c2-0123456789abcdef", "db-9a3f01c2-0123456789abcdef"));
+  EXPECT_TRUE(is_same_host("web-1-0-0123456789abcdef", "db-0-0123456789abcdef"));
+  EXPECT_FALSE(is_same_host("east-1-a", "west-1-a"));
+  EXPECT_FALSE(
+      is_same_host("00000001-0000-1000-8000-0123456789ab", "00000002-0000-1000-8000-0123456789ab"));
 }
 
 TEST_F(RolloutTest, TheNextWaveWaitsForTheRechecks) {

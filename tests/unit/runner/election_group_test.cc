@@ -39,7 +39,7 @@ class PausedCache : public testing::Test {
   bool waits_for_resume() const { return refusal().ends_with("conclave elect cache --resume"); }
 
   std::vector<election::Entry> servers_;
-  election::Memory memory_{.serial = 1, .pause = election::Pause{.since_ms = 1}};
+  election::History memory_{.serial = 1, .pause = election::Pause{.since_ms = 1}};
 };
 
 TEST_F(PausedCache, AServerThatOnlyLagsHoldsNobodyUp) {

@@ -62,15 +62,15 @@ TEST(HookReportTest, FileIsReadWhileItGrowsAndAfterItWasEmptied) {
 }
 
 TEST(HookReportTest, MonitorAnswersWithHealthAndPosition) {
-  MonitorAnswer answer;
+  MonitorResponse answer;
   for (const char* line : {"ok", "ok 1 2", "ok 1.5", "good 1", "ok 99999999999999999999", "7"}) {
     EXPECT_FALSE(answer.take_line(line)) << line;
   }
   ASSERT_TRUE(answer.take_line("fail -7\r"));
-  EXPECT_EQ(answer.health, MonitorAnswer::Health::fail);
+  EXPECT_EQ(answer.health, MonitorResponse::Health::fail);
   EXPECT_EQ(answer.position, -7);
   ASSERT_TRUE(answer.take_line("ok -"));
-  EXPECT_EQ(answer.health, MonitorAnswer::Health::ok);
+  EXPECT_EQ(answer.health, MonitorResponse::Health::ok);
   EXPECT_EQ(answer.position, std::nullopt);
 }
 

@@ -173,7 +173,7 @@ TEST_F(RolloutHostTest, ALateSignalLeavesTheRebootToTheNextProcess) {
 TEST_F(RolloutHostTest, AHostWhoseRebootsKeepItsBootIdFailsAfterTheSecond) {
   ask_for_two_reboots();
   EXPECT_EQ(resume(), Step::exit) << "it may still be going down";
-  clock_.time += kLongestShutdown;
+  clock_.time += kShutdownMax;
   ASSERT_EQ(resume(), Step::record);
   EXPECT_EQ(host().run().result.kind, RolloutResult::Kind::broken);
   ASSERT_EQ(host().on_recorded({}, 0), Step::exit);
@@ -182,7 +182,7 @@ TEST_F(RolloutHostTest, AHostWhoseRebootsKeepItsBootIdFailsAfterTheSecond) {
 
 TEST_F(RolloutHostTest, ABootAfterTheSecondTryStillCounts) {
   ask_for_two_reboots();
-  clock_.time += kLongestShutdown;
+  clock_.time += kShutdownMax;
   boot_id_ = "next";
   ASSERT_EQ(resume(), Step::settle);
   ASSERT_EQ(host().on_settled(Settled::yes, 0, false), Step::record);

@@ -78,7 +78,7 @@ TEST(RolloutRun, AMachineThatGoesDownUnderItsCommandHasRebooted) {
 }
 
 TEST(RolloutRun, AFailureWithoutARebootCountsAndALaterBootDoesNotUndoIt) {
-  const Boot later{"first", 1000 + kLongestShutdown.count()};
+  const Boot later{"first", 1000 + kShutdownMax.count()};
   RolloutRun good = run_after(host_exit(0), true);
   good.resume(later, false);
   EXPECT_EQ(good.phase, HostPhase::rebooting);

@@ -159,7 +159,7 @@ TEST_F(Output, LongOutputKeepsItsTailAsValidUtf8) {
   const std::string output = queue_.details("a").value().output;
   EXPECT_THAT(output, EndsWith("€\xef\xbf\xbd end"));
   EXPECT_TRUE(is_utf8(output));
-  EXPECT_NEAR(output.size(), Task::kLargestOutput - 1, 1);
+  EXPECT_NEAR(output.size(), Task::kOutputMax - 1, 1);
 }
 
 TEST_F(Output, IsKeptOnlyForTheLastFailureAndDeletedWhenTheTaskFinishes) {
@@ -217,7 +217,7 @@ TEST_F(PutBack, TasksPutBackRepeatedlyYieldToAllOtherTasks) {
     if (finished.size() == 2) add({{"later"}});
   }
   EXPECT_THAT(finished, ElementsAre("a", "b", "later"));
-  EXPECT_GE(put_backs_before_first, 2 * tasks::kQuickPutBacksToYield);
+  EXPECT_GE(put_backs_before_first, 2 * tasks::kQuickRequeuesToYield);
   EXPECT_THAT(drain(), ::testing::UnorderedElementsAre("x", "y"));
 }
 
@@ -231,10 +231,10 @@ TEST_F(PutBack, DoesNotMakeFinishedIdsExpireSooner) {
 TEST_F(PutBack, ATaskThatHasRunForAWhileStillGoesFirst) {
   add({{"a"}, {"b"}});
   TaskHost host(store_);
-  for (int turn = 1; turn < 2 * tasks::kQuickPutBacksToYield; ++turn) {
+  for (int turn = 1; turn < 2 * tasks::kQuickRequeuesToYield; ++turn) {
     Task task = host.take();
     ASSERT_EQ(task.id(), "a");
-    if (turn == tasks::kQuickPutBacksToYield) std::this_thread::sleep_for(tasks::kQuickPutBack);
+    if (turn == tasks::kQuickRequeuesToYield) std::this_thread::sleep_for(tasks::kQuickRequeue);
     ASSERT_TRUE(task.put_back());
   }
   EXPECT_EQ(host.take().id(), "a");

@@ -72,7 +72,7 @@ TEST_F(Queue, AGenerationOfFinishedIdsAlsoEndsAtItsSizeLimit) {
 }
 
 TEST_F(Queue, BadInputAddsNothing) {
-  const AddReport large = queue_.add({{"a"}, {"b", std::string(Task::kLargestPayload + 1, 'x')}});
+  const AddReport large = queue_.add({{"a"}, {"b", std::string(Task::kPayloadMax + 1, 'x')}});
   EXPECT_THAT(large.error.value().message, HasSubstr("the limit is 65536; nothing was added"));
   EXPECT_EQ(large.count(AddOutcome::not_added), 2);
   EXPECT_EQ(queue_.add("a\n", "").error().code, Errc::invalid_argument);

@@ -107,7 +107,7 @@ std::shared_ptr<const http::Body> Catalog::body_of(const Query& query) {
   }
   const bool is_list = query.lists_instances();
   if (!is_list && query.route != Route::services) {
-    return http::Body::of(fixed_answer(query.route, options_));
+    return http::Body::of(fixed_response(query.route, options_));
   }
   const auto one = query.service ? services_.find(*query.service) : services_.end();
   if (query.service && one == services_.end()) return http::Body::of("[]");

@@ -261,7 +261,7 @@ std::string nodes_answer(const Query& query, const std::vector<InstancePointer>&
   return dumped(list);
 }
 
-std::string fixed_answer(Route route, const CatalogOptions& options) {
+std::string fixed_response(Route route, const CatalogOptions& options) {
   if (route == Route::datacenters) return dumped(Json::array({options.datacenter}));
   // Clients only look whether it is empty.
   if (route == Route::leader) return dumped("conclave:0");

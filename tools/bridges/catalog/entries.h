@@ -38,6 +38,6 @@ std::string service_entry(std::string_view name, const std::set<std::string_view
 std::string nodes_answer(const Query& query, const std::vector<InstancePointer>& instances,
                          const CatalogOptions& options);
 // Returns the response body for Route::agent, Route::datacenters or Route::leader.
-std::string fixed_answer(Route route, const CatalogOptions& options);
+std::string fixed_response(Route route, const CatalogOptions& options);
 
 }  // namespace conclave::catalog

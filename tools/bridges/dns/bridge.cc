@@ -45,7 +45,7 @@ void look_up_hosts(const Directory& directory, DnsZone& zone, std::mutex& mutex,
     // The zone must learn which service has come first, even if nobody asks.
     zone.show(directory.view(), BootClock::now());
     zone.hosts().apply(news);
-    for (const HostLookups::Answer& one : lookups.take_answers()) {
+    for (const HostLookups::Answer& one : lookups.take_responses()) {
       if (zone.hosts().on_lookup(one.at, one.host, ips_of(one))) lost.push_back(one.host);
     }
     const std::vector<std::string> due = zone.hosts().take_lookups(BootClock::now());

@@ -35,7 +35,7 @@ class DnsServer {
   std::vector<std::string> addresses() const;
   // Blocks until `stop_fd` is readable. While `is_cut_off` returns true, replies over UDP are a
   // little late. A client that asks several servers then takes the reply of another one.
-  void serve(const Answer& answer, int stop_fd, const std::function<bool()>& is_cut_off = {});
+  void serve(const Answer& response, int stop_fd, const std::function<bool()>& is_cut_off = {});
 
  private:
   // Over TCP, each message is preceded by its length in two bytes.
@@ -57,13 +57,13 @@ class DnsServer {
   DnsServer(std::unique_ptr<Socket> udp, std::unique_ptr<Socket> tcp, std::uint16_t port)
       : udp_(std::move(udp)), tcp_(std::move(tcp)), port_(port) {}
 
-  void answer_datagrams(const Answer& answer, bool delays);
+  void answer_datagrams(const Answer& response, bool delays);
   void send(Datagram& datagram) const;
   // Sends the delayed replies that are due. Returns how long poll() may wait for the next.
   int send_delayed();
   void accept_connections();
   // False: the connection is to be closed.
-  static bool carry_on(Connection& connection, const Answer& answer);
+  static bool carry_on(Connection& connection, const Answer& response);
 
   std::unique_ptr<Socket> udp_;
   std::unique_ptr<Socket> tcp_;

@@ -174,15 +174,15 @@ class DnsZone::Reply {
   }
   // Adds the address unless it is empty or of a type that was not asked for. False: no room.
   bool add_address(const std::string& bytes) {
-    return !asks_for_address(bytes) || add_answer({.type = type_of(bytes), .address = bytes}, {});
+    return !asks_for_address(bytes) || add_response({.type = type_of(bytes), .address = bytes}, {});
   }
 
   // False: there is no room for it, and the reply is truncated. `service`: its label.
-  bool add_answer(const Record& record, std::string_view service) {
+  bool add_response(const Record& record, std::string_view service) {
     const ldns_rdf* const owner = ldns_rr_owner(&question());
     WireRecord answer(nullptr, ldns_rr_free);
     if (record.type == Record::Type::cname) {
-      ldns_rdf* const name = has_answers() ? nullptr : name_data(record.target);
+      ldns_rdf* const name = has_responses() ? nullptr : name_data(record.target);
       if (name == nullptr) return true;
       answer = make(ldns_rdf_clone(owner), LDNS_RR_TYPE_CNAME, {name});
       // The name has SRV records, too. A resolver that kept the alias would look for them there.
@@ -208,17 +208,17 @@ class DnsZone::Reply {
     }
     return add_if_room(std::move(answer));
   }
-  bool has_answers() const { return !answers_.empty(); }
+  bool has_responses() const { return !responses_.empty(); }
 
   // The addresses of SRV targets are left out unless there is room for all of them.
   std::string encode() {
     // Shuffles the answers, since clients use the first one. But an alias precedes its address.
-    if (has_answers() && ldns_rr_get_type(answers_.front().get()) != LDNS_RR_TYPE_CNAME) {
-      for (std::size_t i = answers_.size(); i > 0; --i) {
-        std::swap(answers_[i - 1], answers_[zone_.random_.below(i)]);
+    if (has_responses() && ldns_rr_get_type(responses_.front().get()) != LDNS_RR_TYPE_CNAME) {
+      for (std::size_t i = responses_.size(); i > 0; --i) {
+        std::swap(responses_[i - 1], responses_[zone_.random_.below(i)]);
       }
     }
-    for (WireRecord& record : answers_) {
+    for (WireRecord& record : responses_) {
       ldns_pkt_push_rr(packet_.get(), LDNS_SECTION_ANSWER, record.release());
     }
     std::string bytes = encode_packet();
@@ -259,7 +259,7 @@ class DnsZone::Reply {
       ldns_pkt_set_tc(packet_.get(), true);
       return false;
     }
-    answers_.push_back(std::move(answer));
+    responses_.push_back(std::move(answer));
     return true;
   }
 
@@ -320,8 +320,8 @@ class DnsZone::Reply {
   std::size_t size_max_;
   std::string_view client_;
   std::int64_t weight_unit_ = 1;
-  std::size_t size_ = 0;  // of the packet with answers_
-  std::vector<WireRecord> answers_;
+  std::size_t size_ = 0;  // of the packet with responses_
+  std::vector<WireRecord> responses_;
   std::vector<WireRecord> additional_;
   std::set<std::string> added_;
 };
@@ -400,7 +400,7 @@ ServiceRecords* DnsZone::find(std::string_view label) {
 void DnsZone::add_service_records(Reply& reply, const RecordRing& records, const std::string& label,
                                   bool may_be_alias, std::string_view client) {
   using enum Record::Type;
-  const auto take = [&](const Record& record) { return reply.add_answer(record, label); };
+  const auto take = [&](const Record& record) { return reply.add_response(record, label); };
   for (const Record::Type type : {a, aaaa, srv}) {
     if (reply.asks_for(type) && !records.offer(type, client, take)) break;
   }
@@ -420,7 +420,7 @@ void DnsZone::add_service_records(Reply& reply, const RecordRing& records, const
   }
   if (!reply.asks_for(cname)) return;
   records.offer(cname, std::to_string(random_.next()),
-                [&](const Record& record) { return take(record) && !reply.has_answers(); });
+                [&](const Record& record) { return take(record) && !reply.has_responses(); });
 }
 
 bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative,
@@ -434,7 +434,7 @@ bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative
   const bool underlined = relative.size() == 2 && relative[0].starts_with('_') && is_protocol;
   const std::string service = underlined ? relative[0].substr(1) : relative.back();
   ServiceRecords* const records = find(service);
-  const auto take = [&](const Record& record) { return reply.add_answer(record, service); };
+  const auto take = [&](const Record& record) { return reply.add_response(record, service); };
   if (records == nullptr) {
     if (relative.size() != 1 || service != "ns") return false;
     for (const std::string& address : options_.own_addresses) {
@@ -531,7 +531,7 @@ std::string DnsZone::answer(std::string_view query, bool over_udp, std::string_v
     return reply.encode();
   }
   if (!add_records(reply, labels, client)) reply.refuse(LDNS_RCODE_NXDOMAIN);
-  if (!reply.has_answers()) reply.add_authority(LDNS_SECTION_AUTHORITY);
+  if (!reply.has_responses()) reply.add_authority(LDNS_SECTION_AUTHORITY);
   return reply.encode();
 }
 

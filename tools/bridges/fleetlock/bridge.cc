@@ -27,7 +27,7 @@
 namespace conclave::fleetlock {
 namespace {
 
-constexpr std::chrono::seconds kAnswerTimeMax(24);
+constexpr std::chrono::seconds kResponseTimeMax(24);
 constexpr std::chrono::seconds kZoneCheckInterval(10);
 
 // The FleetLock protocol in terms of a rollout. Success is 200 with no body; every other
@@ -201,7 +201,7 @@ class Bridge {
     // Such a client gets an answer, but no long poll: if it has left, it would take a permit
     // unaware.
     reply.on_half_close([poll_over]() mutable { poll_over.request_stop(); });
-    reply.after(kAnswerTimeMax, [end, reply]() mutable {
+    reply.after(kResponseTimeMax, [end, reply]() mutable {
       end();
       reply.send(error_response(503, "unknown_outcome", "the store has not answered; ask again"));
     });
@@ -341,12 +341,13 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
     const auto read =
         session::read(store, {.key = std::string(roots::kRollouts)}, std::chrono::seconds(3));
     // A user who may use only some rollouts is refused this key, by a store that answers.
-    const bool answers = read || read.error().reason == ErrorReason::missing_right;
-    const std::string reason = answers ? "" : read.error().message;
-    if (answers != std::exchange(answered, answers)) {
-      options.log.warn(answers ? "the cluster is reachable again" : "gives no permits: " + reason);
+    const bool responses = read || read.error().reason == ErrorReason::missing_right;
+    const std::string reason = responses ? "" : read.error().message;
+    if (responses != std::exchange(answered, responses)) {
+      options.log.warn(responses ? "the cluster is reachable again"
+                                 : "gives no permits: " + reason);
     }
-    server.post([&health, answers, reason] { health = {answers, reason}; });
+    server.post([&health, responses, reason] { health = {responses, reason}; });
   }
   server.stop();
   return started;

@@ -39,7 +39,7 @@ constexpr std::size_t kTurnBytes = std::size_t{64} << 10;
 // Why this server has ended a connection.
 enum class Cause : std::uint8_t {
   slow_request,
-  unread_answer,
+  unread_response,
   connections,
   memory,
   handshake,
@@ -94,12 +94,12 @@ struct Connection : std::enable_shared_from_this<Connection> {
   bool take_from_body() {
     const auto& pieces = body->pieces();
     while (piece < pieces.size() && unsent.size() < kTurnBytes) {
-      const std::string_view part = pieces[piece].substr(piece_offset, kTurnBytes - unsent.size());
+      const std::string_view part = pieces[piece].substr(chunk_offset, kTurnBytes - unsent.size());
       unsent += part;
-      piece_offset += part.size();
-      if (piece_offset == pieces[piece].size()) {
+      chunk_offset += part.size();
+      if (chunk_offset == pieces[piece].size()) {
         ++piece;
-        piece_offset = 0;
+        chunk_offset = 0;
       }
     }
     return piece == pieces.size();
@@ -129,7 +129,7 @@ struct Connection : std::enable_shared_from_this<Connection> {
   std::string unsent;  // the bytes to write next; TLS needs the same bytes after a short write
   std::shared_ptr<const Body> body;
   std::size_t piece = 0;
-  std::size_t piece_offset = 0;
+  std::size_t chunk_offset = 0;
 };
 
 }  // namespace conclave::http

@@ -65,10 +65,10 @@ std::shared_ptr<const Body> Body::of(std::string text) {
   return body;
 }
 
-void Body::append(std::string_view piece) {
-  if (piece.empty()) return;
-  pieces_.push_back(piece);
-  size_ += piece.size();
+void Body::append(std::string_view chunk) {
+  if (chunk.empty()) return;
+  pieces_.push_back(chunk);
+  size_ += chunk.size();
 }
 
 Response text_response(int status, std::string_view line) {

@@ -36,7 +36,7 @@ class Body {
   static std::shared_ptr<const Body> of(std::string text);
 
   // `piece` must be a string literal, or point into an object that was passed to keep().
-  void append(std::string_view piece);
+  void append(std::string_view chunk);
   void keep(std::shared_ptr<const void> owner) { owners_.push_back(std::move(owner)); }
 
   const std::vector<std::string_view>& pieces() const { return pieces_; }

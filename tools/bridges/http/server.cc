@@ -161,7 +161,7 @@ class Loop : public std::enable_shared_from_this<Loop> {
       case State::lingering:
         return notice_end(connection);
       case State::writing:
-        return write_answer(connection);
+        return write_response(connection);
       case State::closed:
         return;
     }
@@ -190,7 +190,8 @@ class Loop : public std::enable_shared_from_this<Loop> {
     if (connection.state == State::handshake) return end(connection, Cause::handshake);
     if (connection.state == State::writing) {
       const Duration left = connection.progress_at + limits_.write_timeout - Steady::now();
-      return left.count() > 0 ? set_timer(connection, left) : end(connection, Cause::unread_answer);
+      return left.count() > 0 ? set_timer(connection, left)
+                              : end(connection, Cause::unread_response);
     }
     if (connection.state != State::reading || connection.reader.held_bytes() == 0) {
       return close(connection);
@@ -308,17 +309,17 @@ class Loop : public std::enable_shared_from_this<Loop> {
     connection.progress_at = Steady::now();
     if (response.closes_connection) connection.framing.keeps_alive = false;
     connection.unsent = head_of(response, connection.framing);
-    connection.piece = connection.piece_offset = 0;
+    connection.piece = connection.chunk_offset = 0;
     if (response.body && !connection.framing.is_head) {
       connection.body = response.body;
       if (++body_users_[connection.body.get()] == 1) held_bytes_ += connection.body->size();
     }
     set_timer(connection, limits_.write_timeout);
-    write_answer(connection);
+    write_response(connection);
     keep_memory_limit(connection);
   }
 
-  void write_answer(Connection& connection) {
+  void write_response(Connection& connection) {
     if (connection.body && connection.take_from_body()) release_body(connection);
     const auto sent = connection.socket->send(connection.unsent);
     if (!sent) return close(connection);

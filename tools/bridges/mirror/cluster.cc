@@ -13,7 +13,7 @@ namespace conclave::mirror {
 namespace {
 
 constexpr Duration kPauseBetweenAttempts = std::chrono::milliseconds(500);
-constexpr Duration kLongestTimeout = std::chrono::minutes(20);
+constexpr Duration kTimeoutMax = std::chrono::minutes(20);
 constexpr Duration kSlowFor = std::chrono::minutes(30);
 constexpr int kProbesMax = 24;
 
@@ -104,9 +104,9 @@ void Cluster::report(const std::string& problem, const Error& error) {
 // The bytes of a request that has timed out may still fill the link, so that a probe waits, too.
 bool Cluster::probe_until_answered() {
   for (int i = 0; i < kProbesMax && !process_.is_stopped(); ++i) {
-    const Result<GetResult> answer = link_.get(probe(), options_.timeout);
-    if (answer || answer.error().code != Errc::timed_out) return answer.has_value();
-    report(name_ + " does not answer", answer.error());
+    const Result<GetResult> response = link_.get(probe(), options_.timeout);
+    if (response || response.error().code != Errc::timed_out) return response.has_value();
+    report(name_ + " does not answer", response.error());
     while_waiting();
   }
   return false;
@@ -117,7 +117,7 @@ Result<void> Cluster::wait(const Error& error, bool may_be_slow, Instant& answer
   const bool is_full = machine::is_store_full(error);
   if (!is_full && !machine::is_transient(error.code)) return error;
   while_waiting();
-  if (!is_full && may_be_slow && large_timeout_ < kLongestTimeout && probe_until_answered()) {
+  if (!is_full && may_be_slow && large_timeout_ < kTimeoutMax && probe_until_answered()) {
     answered();
     if (large_timeout_ == options_.timeout) {
       process_.inform(name_ + " is slow; large requests get more time");

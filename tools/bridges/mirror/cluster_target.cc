@@ -342,11 +342,11 @@ class ClusterTarget final : public MirrorTarget {
     txn.compares.push_back(stored_ ? value_is(state_key_, *stored_) : absent(state_key_));
     txn.success.emplace_back(Put{.key = state_key_, .value = text});
     txn.failure.emplace_back(Get{.key = state_key_});
-    const Result<TxnResult> answer = target_.txn(txn, size);
-    if (!answer) return answer.error();
-    std::int64_t revision = answer->revision;
-    if (!answer->succeeded) {
-      const std::vector<KeyValue>& present = std::get<GetResult>(answer->results.at(0)).kvs;
+    const Result<TxnResult> response = target_.txn(txn, size);
+    if (!response) return response.error();
+    std::int64_t revision = response->revision;
+    if (!response->succeeded) {
+      const std::vector<KeyValue>& present = std::get<GetResult>(response->results.at(0)).kvs;
       if (present.empty()) return ownership_error(present);
       if (present.front().value == stored_) return std::optional<std::int64_t>();
       if (present.front().value != text) {
@@ -402,14 +402,14 @@ class ClusterTarget final : public MirrorTarget {
     const Result<Txn> txn = txn_of({&change, 1});
     if (!txn) return txn.error();
     if (Result<void> ours = check(false); !ours) return ours.error();
-    const Result<TxnResult> answer = target_.txn(*txn, Cluster::Size::large);
+    const Result<TxnResult> response = target_.txn(*txn, Cluster::Size::large);
     WriteResult written;
-    if (answer) {
+    if (response) {
       // If an earlier attempt has succeeded, the key turns out to be the same as the source's.
-      if (!answer->succeeded) return reread({&change, 1});
-      written.revision = answer->revision;
+      if (!response->succeeded) return reread({&change, 1});
+      written.revision = response->revision;
     } else {
-      if (!exceeds_limit(answer.error()) || !change.value) return answer.error();
+      if (!exceeds_limit(response.error()) || !change.value) return response.error();
       // Not even the compare fits. A plain put is no larger than the one that the source has taken.
       Result<WriteResult> seen = reread({&change, 1});
       if (!seen || !seen->found.empty()) return seen;

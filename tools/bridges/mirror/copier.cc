@@ -97,7 +97,7 @@ Result<void> Copier::run() {
 }
 
 Result<void> Copier::compare() {
-  if (const auto answer = source_.get(source_.probe()); !answer) return answer.error();
+  if (const auto response = source_.get(source_.probe()); !response) return response.error();
   const MirrorOrigin origin{source_.link().cluster_id(), options_.key_namespace + options_.prefix};
   if (state_.other_than(origin) && !options_.replaces) {
     return Error{Errc::refused,

@@ -64,7 +64,7 @@ Error silence_of(const Client& client) {
   return with_endpoints({Errc::unavailable, "the cluster does not answer"}, client);
 }
 
-Result<Json> empty_answer(const Result<void>& done) {
+Result<Json> empty_response(const Result<void>& done) {
   return done ? Result<Json>(Json::object()) : done.error();
 }
 
@@ -510,7 +510,7 @@ Result<void> Holds::downgrade(const Call& call, Request& request) {
   if (!std::holds_alternative<ReadWriteLock>(*held_.at(id).handle))
     return Error{Errc::invalid_argument, "only a lock can be downgraded"};
   use_hold<ReadWriteLock>(call, held_.at(id),
-                          [](ReadWriteLock& lock) { return empty_answer(lock.downgrade()); });
+                          [](ReadWriteLock& lock) { return empty_response(lock.downgrade()); });
   return {};
 }
 
@@ -651,7 +651,7 @@ Result<void> Holds::access_checkpoint(const Call& call, Request& request) {
     if (!bytes)
       return Error{Errc::invalid_argument, "a task's checkpoint is in the answer to take"};
     task(id)->async_save_checkpoint(*std::move(bytes), {}, [this, call](const Result<void>& saved) {
-      calls_.answer(call, empty_answer(saved));
+      calls_.answer(call, empty_response(saved));
     });
     return {};
   }
@@ -659,7 +659,7 @@ Result<void> Holds::access_checkpoint(const Call& call, Request& request) {
     return Error{Errc::invalid_argument, "only a permit with the id of a run has a checkpoint"};
   }
   use_hold<Permit>(call, held_.at(id), [bytes = std::move(bytes)](Permit& permit) -> Result<Json> {
-    if (bytes) return empty_answer(permit.save_checkpoint(*bytes));
+    if (bytes) return empty_response(permit.save_checkpoint(*bytes));
     const Result<std::optional<std::string>> read = permit.checkpoint();
     if (!read) return read.error();
     return Json{{"value", *read ? Json(base64(**read)) : Json()}};
@@ -677,12 +677,12 @@ void Holds::release(const Call& call, RequestId id, const std::string& outcome,
     return outcome == "failed" ? held->async_fail(std::move(reason), {}, ended)
                                : held->commit({}, ended);
   }
-  const auto end_it = [outcome](auto& held) { return empty_answer(end_run(held, outcome)); };
+  const auto end_it = [outcome](auto& held) { return empty_response(end_run(held, outcome)); };
   if (end_if_run(call, id, end_it)) return;
   give_back(id, [this, call](const Result<void>& end) {
     // If an outage ends the session during the release, all work was still done under the hold.
     const bool was_held = end || end.error().reason == ErrorReason::renewal_overdue;
-    calls_.answer(call, empty_answer(was_held ? Result<void>() : end));
+    calls_.answer(call, empty_response(was_held ? Result<void>() : end));
   });
 }
 

@@ -23,7 +23,7 @@
 namespace conclave::pipe_bridge {
 namespace {
 
-Result<Json> answer_of(const Result<TxnResult>& done) {
+Result<Json> response_of(const Result<TxnResult>& done) {
   if (!done) return done.error();
   if (done->results.size() != 1) return session::malformed_answer();
   const auto read = [](const GetResult& got) {
@@ -111,7 +111,7 @@ Result<void> access_key(Calls& calls, Holds& holds, const While& hold, const Cal
   const std::optional<Duration> ttl = call.op == "put" ? request.duration("ttl_ms") : std::nullopt;
   if (Result<void> good = request.check(); !good) return good;
   const auto done = [&calls, &holds, call, key](const Result<TxnResult>& result) {
-    Result<Json> answer = answer_of(result);
+    Result<Json> answer = response_of(result);
     if (answer && call.op != "get") {
       answer->update(calls.changes_of({key}, *result));
       holds.note_write(key, false);

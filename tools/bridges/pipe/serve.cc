@@ -322,7 +322,7 @@ void read_requests(Server& server, Output& output, pid_t parent) {
 }
 
 // Gives up when the reader has taken nothing for a second.
-void write_last_answers(Output& output) {
+void write_last_responses(Output& output) {
   pollfd writable{STDOUT_FILENO, POLLOUT, 0};
   while (output.backlog_bytes() > 0 && ::poll(&writable, 1, 1000) > 0) output.flush();
 }
@@ -362,7 +362,7 @@ Result<void> serve(ServeOptions options) {
                {"ttl_ms", std::chrono::milliseconds(options.ttl).count()}});
   read_requests(server.emplace(options, *client, output, events), output, parent);
   server->close();
-  write_last_answers(output);
+  write_last_responses(output);
   return {};
 }
 

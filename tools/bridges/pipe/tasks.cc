@@ -68,10 +68,10 @@ void answer_with_queue_status(Calls& calls, const Call& call, std::optional<Inst
     }
   };
   // Even a time-out that has passed allows one reading.
-  const Instant last_answer_at = std::max(wait_until.value_or(Instant::max()),
-                                          calls.executor().now() + 2 * kQueueStatusInterval);
+  const Instant last_response_at = std::max(wait_until.value_or(Instant::max()),
+                                            calls.executor().now() + 2 * kQueueStatusInterval);
   calls.client().store().txn(tasks::status_txn(tasks::Keys(call.name)),
-                             std::min(calls.request_deadline(), last_answer_at), on_read);
+                             std::min(calls.request_deadline(), last_response_at), on_read);
 }
 
 // A mistyped name must not look like a queue without failures.

@@ -264,7 +264,7 @@ class XdsServer {
       if (next == grpc::CompletionQueue::GOT_EVENT) complete(*static_cast<Call::Tag*>(tag), ok);
       if (!ads_ || is_closed_) continue;
       const Instant now = BootClock::now();
-      for (const HostLookups::Answer& answer : lookups_.take_answers()) {
+      for (const HostLookups::Answer& answer : lookups_.take_responses()) {
         ads().on_lookup(now, answer.host, lowest_ip_of(answer));
       }
       if (now >= timer) {

@@ -31,12 +31,12 @@ constexpr BooleanFlag kDetailFlag{"detail"};
 template <class Call>
 int change(const Arguments& arguments, const typename Call::Request& request,
            const std::string& text) {
-  return print_answer(arguments,
-                      [&](Client& client, const PrintOptions& options) -> Result<std::string> {
-                        const auto reply = call<Call>(client, request);
-                        if (!reply) return reply.error();
-                        return options.format == Format::simple ? text : encoded(options, *reply);
-                      });
+  return print_response(arguments,
+                        [&](Client& client, const PrintOptions& options) -> Result<std::string> {
+                          const auto reply = call<Call>(client, request);
+                          if (!reply) return reply.error();
+                          return options.format == Format::simple ? text : encoded(options, *reply);
+                        });
 }
 
 // A request whose only field is the operand.
@@ -250,14 +250,14 @@ int grant_for_commands(const Arguments& arguments) {
   if (arguments.operands.size() > 1 || arguments.get(kPrefixFlag) || arguments.get(kFromKeyFlag))
     return fail(usage_error("--for takes the place of TYPE and KEY"));
   const std::string& role = arguments.operands.front();
-  const auto rights = rights_for(arguments.get(kForFlag), arguments.get(kNamespaceFlag));
-  if (!rights) return fail(rights.error());
+  const auto permissions = permissions_for(arguments.get(kForFlag), arguments.get(kNamespaceFlag));
+  if (!permissions) return fail(permissions.error());
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  if (const auto granted = setup::grant_rights(*client, role, *rights); !granted)
+  if (const auto granted = setup::grant_permissions(*client, role, *permissions); !granted)
     return fail(of_store(granted.error()));
   std::string text = "Role " + role + " updated\n";
-  for (const setup::Right& right : *rights) text += "  " + right.text() + "\n";
+  for (const setup::Right& right : *permissions) text += "  " + right.text() + "\n";
   return print(text);
 }
 

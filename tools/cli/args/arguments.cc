@@ -27,11 +27,11 @@ std::string Arguments::raw_text(FlagId flag) const {
   return value(flag).raw_text.value_or(value(flag).text);
 }
 std::vector<std::string> Arguments::list(TextFlag flag) const {
-  std::vector<std::string> pieces;
-  for (const std::string_view piece : items_of(value(flag).text, ',')) {
-    if (!piece.empty()) pieces.emplace_back(piece);
+  std::vector<std::string> chunks;
+  for (const std::string_view chunk : items_of(value(flag).text, ',')) {
+    if (!chunk.empty()) chunks.emplace_back(chunk);
   }
-  return pieces;
+  return chunks;
 }
 
 std::vector<std::string> Arguments::get(RepeatedFlag flag) const {

@@ -46,16 +46,16 @@ std::string in_seconds(std::string_view text) {
 std::string as_named_values(std::string_view text) {
   std::string pairs;
   std::string gap;  // the commas and blanks since the last piece
-  for (const std::string_view piece : split_at(text, ',')) {
+  for (const std::string_view chunk : split_at(text, ',')) {
     if (gap == "," && pairs.ends_with('\\')) {
       pairs.back() = ',';
-    } else if (trimmed(piece).empty()) {
-      gap.append(piece).append(",");
+    } else if (trimmed(chunk).empty()) {
+      gap.append(chunk).append(",");
       continue;
     } else if (!pairs.empty()) {
-      pairs += !piece.contains('=') ? gap : std::string(1, '\0');
+      pairs += !chunk.contains('=') ? gap : std::string(1, '\0');
     }
-    pairs += piece;
+    pairs += chunk;
     gap = ",";
   }
   return pairs;

@@ -36,7 +36,7 @@ Error with_pipe_advice(const std::string& key_namespace, Error error, const std:
     command.front() = op == "queue_status" ? "wait" : "add";
     command.insert(command.begin(), "tasks");
   }
-  return with_needed_rights(command, std::move(error));
+  return with_needed_permissions(command, std::move(error));
 }
 
 int run_pipe(const Arguments& arguments) {

@@ -32,7 +32,7 @@ int run_alarm_list(const Arguments& arguments) {
 }
 
 int run_alarm_disarm(const Arguments& arguments) {
-  return print_answer(arguments, disarm_all);
+  return print_response(arguments, disarm_all);
 }
 
 constexpr std::string_view kAlarmDetails =

@@ -40,15 +40,15 @@ template <class Call>
 int change_member(const Arguments& arguments, const Result<typename Call::Request>& request,
                   std::string_view what) {
   if (!request) return fail(request.error());
-  return print_answer(arguments,
-                      [&](Client& client, const PrintOptions& options) -> Result<std::string> {
-                        const auto reply = call<Call>(client, *request);
-                        if (!reply) return with_advice(reply.error());
-                        MemberChange made{.what = what, .member = request->id()};
-                        *made.reply.mutable_header() = reply->header();
-                        *made.reply.mutable_members() = reply->members();
-                        return formatted(options, made);
-                      });
+  return print_response(arguments,
+                        [&](Client& client, const PrintOptions& options) -> Result<std::string> {
+                          const auto reply = call<Call>(client, *request);
+                          if (!reply) return with_advice(reply.error());
+                          MemberChange made{.what = what, .member = request->id()};
+                          *made.reply.mutable_header() = reply->header();
+                          *made.reply.mutable_members() = reply->members();
+                          return formatted(options, made);
+                        });
 }
 
 template <class Request>

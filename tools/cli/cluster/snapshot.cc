@@ -134,7 +134,7 @@ int run_snapshot_save(const Arguments& arguments) {
   const std::string& path = arguments.operands.at(0);
   // A signal makes the work fail, so that it removes its file, and then ends the process.
   const Signals signals(false);
-  StopOnSignal stop(signals, SnapshotFile::patience_for(path));
+  StopOnSignal stop(signals, SnapshotFile::timeout_for(path));
   const auto saved = save(path, *store, stop.token());
   if (const std::optional<int> signal = stop.finish(); signal && !saved) die_by(*signal);
   if (!saved) return fail(saved.error());

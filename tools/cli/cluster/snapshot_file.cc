@@ -41,7 +41,7 @@ SnapshotFile::~SnapshotFile() {
   if (file_.valid() && part_ != path_) ::unlink(part_.c_str());
 }
 
-std::chrono::milliseconds SnapshotFile::patience_for(const std::string& path) {
+std::chrono::milliseconds SnapshotFile::timeout_for(const std::string& path) {
   const Result<FilePlace> place = find_place(path);
   const bool is_in_place = path == "-" || (place && place->in_place);
   return is_in_place ? std::chrono::milliseconds(0) : StopOnSignal::kPatience;

@@ -28,7 +28,7 @@ class SnapshotFile {
 
   // The time that a writer gets to end after a signal. None if it writes in place: there is nothing
   // to remove, and the reader may block it for ever.
-  static std::chrono::milliseconds patience_for(const std::string& path);
+  static std::chrono::milliseconds timeout_for(const std::string& path);
 
   // If the path is a FIFO, blocks until it has a reader.
   static Result<SnapshotFile> create(const std::string& path,

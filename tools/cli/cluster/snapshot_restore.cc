@@ -212,13 +212,13 @@ using SnapshotWork = std::function<Result<SnapshotSummary>(const std::string& fi
 // Runs the work with a progress bar, and returns its summary as text. A signal makes the work fail,
 // so that it removes what it has made, and then ends the process.
 Result<std::string> work_on_snapshot(const SnapshotFlags& flags, const SnapshotWork& work,
-                                     std::chrono::milliseconds patience = StopOnSignal::kPatience) {
+                                     std::chrono::milliseconds timeout = StopOnSignal::kPatience) {
   // Tries the format on an empty result first, so that a wrong --write-out fails before the work.
   if (auto shown = show(flags, {}); !shown) return shown;
   // A file that grows beyond `ulimit -f` is then an error like a full disk.
   (void)std::signal(SIGXFSZ, SIG_IGN);
   const Signals signals(false);
-  StopOnSignal stop(signals, patience);
+  StopOnSignal stop(signals, timeout);
   ProgressBar bar;
   server::ReadOptions reading = flags.reading;
   reading.stop = stop.token();
@@ -265,7 +265,7 @@ int run_snapshot_export(const Arguments& arguments) {
     return summary;
   };
   const Result<std::string> text =
-      work_on_snapshot(flags->snapshot, write_file, SnapshotFile::patience_for(flags->target));
+      work_on_snapshot(flags->snapshot, write_file, SnapshotFile::timeout_for(flags->target));
   if (!text || !fills_standard_output) return print(text);
   std::fputs(text->c_str(), stderr);
   return 0;

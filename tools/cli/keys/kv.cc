@@ -32,10 +32,10 @@ int run_txn(const Arguments& arguments) {
   std::ostream* const prompts = arguments.get(kTxnInteractiveFlag) ? &std::cout : nullptr;
   const auto request = read_txn(std::cin, prompts);
   if (!request) return fail(request.error());
-  return print_answer(arguments, [&](Client& client, const PrintOptions& options) {
+  return print_response(arguments, [&](Client& client, const PrintOptions& options) {
     const auto reply = call<api::TxnCall>(client, *request);
     return reply ? formatted(options, *reply)
-                 : with_needed_rights(*request, arguments.get(kNamespaceFlag), reply.error());
+                 : with_needed_permissions(*request, arguments.get(kNamespaceFlag), reply.error());
   });
 }
 
@@ -48,7 +48,7 @@ int run_compaction(const Arguments& arguments) {
   etcdserverpb::CompactionRequest request;
   request.set_revision(*revision);
   request.set_physical(arguments.get(kPhysicalFlag));
-  return print_answer(arguments, [&](Client& client, const PrintOptions&) -> Result<std::string> {
+  return print_response(arguments, [&](Client& client, const PrintOptions&) -> Result<std::string> {
     if (const auto reply = call<api::CompactCall>(client, request); !reply) return reply.error();
     return formatted("compacted revision {}\n", *revision);
   });

@@ -38,7 +38,7 @@ constexpr std::string_view kVagueZoneHeadings[] = {
 constexpr std::string_view kOtherHeadings[] = {
     "status", "state", "role",   "roles", "age",   "version", "ip",    "address", "ipaddress",
     "port",   "type",  "uptime", "os",    "owner", "note",    "notes", "comment", "env"};
-constexpr int kMostWarningsOfAKind = 10;
+constexpr int kWarningsOfAKindMax = 10;
 constexpr std::string_view kListSeparators = ",;\t ";
 
 using HostCells = std::vector<std::string>;
@@ -232,7 +232,7 @@ Result<HostsLayout> take_hosts_header(std::string_view& text, std::vector<std::s
       return *std::move(layout);
     }
     if (without_padding(line).find(' ') != std::string_view::npos) {
-      if (std::ssize(titles) < kMostWarningsOfAKind)
+      if (std::ssize(titles) < kWarningsOfAKindMax)
         titles.push_back(at_hosts_line(number, "this line is above the header, and is ignored"));
     } else if (first_name_line == 0) {
       first_name_line = number;
@@ -485,7 +485,7 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
       zone_column.lacks_cells = true;
     }
     const std::string doubt = doubt_about_name(*host, file.hosts.empty() && layout->header.empty());
-    if (!doubt.empty() && doubts++ < kMostWarningsOfAKind) {
+    if (!doubt.empty() && doubts++ < kWarningsOfAKindMax) {
       file.warnings.push_back(
           at_hosts_line(line, formatted("{} {}, but the rollout will wait for a host with that id",
                                         shown_cell(host->id), doubt)));
@@ -501,7 +501,7 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
         formatted("{} is also in line {}", shown_cell(host->id), lines[place->second]);
     if (first.id != host->id) return wrong_hosts_line(line, again + ", with other capitals");
     if (first.zone != host->zone) return wrong_hosts_line(line, again + ", with another zone");
-    if (repeats++ < kMostWarningsOfAKind)
+    if (repeats++ < kWarningsOfAKindMax)
       file.warnings.push_back(at_hosts_line(line, again + ", and counts once"));
   }
   if (file.hosts.empty()) return Error{Errc::invalid_argument, "the file lists no host"};

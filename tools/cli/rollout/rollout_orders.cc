@@ -181,7 +181,7 @@ int run_order(const Arguments& arguments, OrderKind kind) {
   if (!client) return fail(client.error());
   const Rollout rollout(*client, arguments.operands.front());
   if (const Result<void> done = give_order(*client, rollout, *flags); !done) {
-    return fail(with_needed_rights(arguments, done.error()));
+    return fail(with_needed_permissions(arguments, done.error()));
   }
   if (order.kind == OrderKind::erase) return 0;
   // Stops are independent, so the operator is shown those that remain. The order stands anyway.
@@ -226,7 +226,7 @@ int run_retire(Arguments arguments) {
   const std::vector<std::string> listing{"rollout", "status", "--namespace",
                                          arguments.get(kNamespaceFlag)};
   const Result<std::vector<std::string>> names = Rollout::names(*client);
-  if (!names) return fail(with_needed_rights(listing, names.error()));
+  if (!names) return fail(with_needed_permissions(listing, names.error()));
   if (std::ranges::count(*names, id) > 0) return fail(usage_error("HOST must follow " + id));
   int status = -1;
   for (const std::string& name : *names) {

@@ -32,10 +32,10 @@ std::vector<std::string> wave_texts(const RolloutPlan& plan) {
   return texts;
 }
 
-constexpr std::size_t kMostNamedHosts = 10;
+constexpr std::size_t kNamedHostsMax = 10;
 
 std::string some_host_names(std::vector<std::string> ids) {
-  const std::size_t more = ids.size() - std::min(ids.size(), kMostNamedHosts);
+  const std::size_t more = ids.size() - std::min(ids.size(), kNamedHostsMax);
   ids.resize(ids.size() - more);
   return joined(ids, ", ") + (more > 0 ? formatted(" and {} more", more) : "");
 }
@@ -275,14 +275,14 @@ std::string due_hosts_text(const RolloutState& state) {
   std::size_t kept_back = 0;
   for (const RolloutHost& host : state.hosts) {
     if (host.state != RolloutHost::State::due || (!host.held && host.activity.empty())) continue;
-    if (++kept_back > kMostNamedHosts) continue;
+    if (++kept_back > kNamedHostsMax) continue;
     const std::string why = host.held ? " is held; to end that, run " +
                                             advised_command("rollout unhold", {state.name, host.id})
                                       : ": " + host.note;
     text += "\n  " + printable(host.id + why);
   }
-  if (kept_back <= kMostNamedHosts) return text;
-  return formatted("{}\n  and {} more", text, kept_back - kMostNamedHosts);
+  if (kept_back <= kNamedHostsMax) return text;
+  return formatted("{}\n  and {} more", text, kept_back - kNamedHostsMax);
 }
 
 std::vector<std::string> unknown_obstacle_texts(const RolloutState& state) {

@@ -37,9 +37,9 @@ Result<void> issue_certificate(const setup::IssuingOptions& options, const Argum
 
 Result<void> issue_client(setup::IssuingOptions options, const Arguments& arguments) {
   const std::vector<std::string> lines = arguments.get(kForFlag);
-  if (const auto checked = rights_for(lines, ""); !checked) return checked.error();
-  const setup::WantedRights wanted = [&lines](const std::string& key_namespace) {
-    return rights_for(lines, key_namespace).value();
+  if (const auto checked = permissions_for(lines, ""); !checked) return checked.error();
+  const setup::WantedPermissions wanted = [&lines](const std::string& key_namespace) {
+    return permissions_for(lines, key_namespace).value();
   };
   if (arguments.has(kNamespaceFlag)) options.key_namespace = arguments.get(kNamespaceFlag);
   // The variable may be set for the administrator's own work.
@@ -65,7 +65,7 @@ Result<void> take_member_out(const setup::IssuingOptions& options, const Argumen
 
 Result<void> revoke_certificates(const setup::IssuingOptions& options, const Arguments& arguments) {
   if (arguments.operands.empty()) return setup::confirm_revocations(options);
-  return setup::revoke_machine(options, arguments.operands.front(), arguments.get(kSetupForceFlag));
+  return setup::revoke_host(options, arguments.operands.front(), arguments.get(kSetupForceFlag));
 }
 
 int run_certificate_list(const Arguments& arguments) {

@@ -59,7 +59,7 @@ std::string batch_summary(const TaskQueueStatus& status, Duration waited) {
                    status.failed, duration_text(waited));
 }
 
-std::string suspect_machine(const std::vector<TaskInfo>& failed) {
+std::string suspect_host(const std::vector<TaskInfo>& failed) {
   // One or two failures say nothing about a machine.
   constexpr std::size_t kFewest = 3;
   std::map<std::string, std::size_t> failures;

@@ -31,6 +31,6 @@ std::string progress_line(const TaskQueueStatus& status, std::optional<Duration>
 std::string batch_summary(const TaskQueueStatus& status, Duration waited);
 // If most of the failed tasks, and at least three, made their last attempt on the same machine,
 // returns a sentence that names that machine. Otherwise returns "".
-std::string suspect_machine(const std::vector<TaskInfo>& failed);
+std::string suspect_host(const std::vector<TaskInfo>& failed);
 
 }  // namespace conclave::cli

@@ -38,7 +38,7 @@ constexpr BooleanFlag kKeepErrorsFlag{"keep-errors"};
 constexpr NumberFlag kExitAfterFailuresFlag{"exit-after-failures"};
 
 // Each job has a thread and a guardian.
-constexpr std::int64_t kMostJobs = 1000;
+constexpr std::int64_t kJobsMax = 1000;
 constexpr std::int64_t kFilesPerJob = 3;
 constexpr std::int64_t kOtherFiles = 64;
 
@@ -88,8 +88,8 @@ int run_tasks_add(const Arguments& arguments) {
 Result<void> take_job_flags(const Arguments& arguments, runner::WorkRequest& request) {
   if (arguments.has(kJobsFlag)) {
     request.jobs = arguments.get(kJobsFlag);
-    if (request.jobs < 1 || request.jobs > kMostJobs)
-      return usage_error(formatted("--jobs is a number from 1 to {}", kMostJobs));
+    if (request.jobs < 1 || request.jobs > kJobsMax)
+      return usage_error(formatted("--jobs is a number from 1 to {}", kJobsMax));
     const auto needed_files = static_cast<rlim_t>((kFilesPerJob * *request.jobs) + kOtherFiles);
     if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < needed_files) {
       return usage_error("so many jobs need " + std::to_string(needed_files) +
@@ -184,7 +184,7 @@ int run_tasks_wait(const Arguments& arguments) {
   if (!ended->has_value()) say("timed out: " + printable(name) + " has " + task_counts_text(last));
   if (*ended == static_cast<int>(ExitStatus::failed)) {
     const auto failed = TaskQueue(*client, name).list_all(TaskState::failed);
-    if (const std::string text = failed ? suspect_machine(*failed) : ""; !text.empty()) say(text);
+    if (const std::string text = failed ? suspect_host(*failed) : ""; !text.empty()) say(text);
   }
   return ended->value_or(static_cast<int>(ExitStatus::timed_out));
 }

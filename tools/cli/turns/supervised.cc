@@ -15,7 +15,7 @@ namespace {
 
 // Longer than any use needs, but short enough not to overflow times in the store or on this
 // machine.
-constexpr std::chrono::hours kLongestTtl(8760);
+constexpr std::chrono::hours kTtlMax(8760);
 
 // COMMAND leads a process group, so setsid forks and exits at once. With --wait it does not, and
 // with --fork the user has asked for that.
@@ -33,7 +33,7 @@ bool is_bare_setsid(const std::vector<std::string>& command) {
 Result<std::chrono::seconds> ttl_of(const Arguments& arguments) {
   const std::chrono::milliseconds ttl = arguments.get(kTtlFlag);
   if (ttl < std::chrono::seconds(1)) return usage_error("--ttl is at least 1 s");
-  if (ttl > kLongestTtl) return usage_error("--ttl is at most 8760h (a year)");
+  if (ttl > kTtlMax) return usage_error("--ttl is at most 8760h (a year)");
   return std::chrono::ceil<std::chrono::seconds>(ttl);
 }
 
@@ -72,7 +72,7 @@ Result<runner::SupervisorOptions> supervisor_options(const Arguments& arguments)
       return usage_error(dashed(flag) + " must be longer than 0");
   }
   const auto time_of = [&](DurationFlag flag) -> Duration {
-    return std::min<std::chrono::milliseconds>(arguments.get(flag), 100 * kLongestTtl);
+    return std::min<std::chrono::milliseconds>(arguments.get(flag), 100 * kTtlMax);
   };
   if (given(kMaxRuntimeFlag)) options.guard.max_runtime = time_of(kMaxRuntimeFlag);
   if (given(kKillAfterFlag)) options.guard.kill_after = time_of(kKillAfterFlag);
@@ -101,7 +101,7 @@ Result<void> take_permit_flags(const Arguments& arguments, runner::PermitRunOpti
 
 int finish(const Arguments& arguments, const Result<runner::Outcome>& outcome) {
   if (!outcome) return fail(outcome.error());
-  if (outcome->failed_wait) say(with_needed_rights(arguments, *outcome->failed_wait).message);
+  if (outcome->failed_wait) say(with_needed_permissions(arguments, *outcome->failed_wait).message);
   return outcome->status;
 }
 

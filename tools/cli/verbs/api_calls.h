@@ -13,7 +13,7 @@ namespace conclave::cli {
 // These helpers serve the verbs that print the store's replies as etcdctl does.
 
 // Checks --write-out, connects, and prints the text that `ask` returns.  Returns the exit status.
-inline int print_answer(
+inline int print_response(
     const Arguments& arguments,
     const std::function<Result<std::string>(Client&, const PrintOptions&)>& ask) {
   const auto options = print_options(arguments);
@@ -36,7 +36,7 @@ template <class Call, class... More>
 int call_and_print(const Arguments& arguments, const Result<typename Call::Request>& request,
                    const More&... more) {
   if (!request) return fail(request.error());
-  return print_answer(arguments, [&](Client& client, const PrintOptions& options) {
+  return print_response(arguments, [&](Client& client, const PrintOptions& options) {
     const auto reply = call<Call>(client, *request);
     return reply ? formatted(options, *reply, more...) : reply.error();
   });

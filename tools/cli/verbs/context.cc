@@ -82,11 +82,11 @@ bool quotes_login_demand(const std::string& line) {
 }
 
 // A command that keeps trying, such as `register`, only quotes the refusal in a line.
-std::string rights_to_explain(const std::string& line) {
+std::string permissions_to_explain(const std::string& line) {
   const std::lock_guard lock(advice().mutex);
   const Error& refusal = advice().refusal;
   if (advice().command == nullptr || !line.contains(refusal.message)) return "";
-  const std::string text = with_needed_rights(*advice().command, refusal).message;
+  const std::string text = with_needed_permissions(*advice().command, refusal).message;
   return text == refusal.message || line.contains(" needs: ") ? "" : text;
 }
 
@@ -153,7 +153,7 @@ void comment_on_connecting(const Arguments& arguments) {
 int fail(const Error& error) {
   const Arguments* const command = advice().command;
   std::string text =
-      command != nullptr ? with_needed_rights(*command, error).message : error.message;
+      command != nullptr ? with_needed_permissions(*command, error).message : error.message;
   if (error.reason == ErrorReason::login_required) text += kLoginAdvice;
   const bool may_explain = points_to_wrong_store(error) || advice().may_be_wrong_store;
   if (may_explain && error.code != Errc::invalid_argument && !advice().settings_hint.empty()) {
@@ -177,7 +177,7 @@ std::string take_explanation(const std::string& line) {
   std::string text = advice().may_be_wrong_store ? advice().settings_hint : "";
   const bool lacks_server = is_first_line && client::tells_of_no_server(line);
   if (lacks_server && advice().settings_hint.empty()) text = kNoServerAdvice;
-  if (text.empty()) text = rights_to_explain(line);
+  if (text.empty()) text = permissions_to_explain(line);
   return !text.empty() && !is_taken.exchange(true) ? text : "";
 }
 

@@ -46,7 +46,8 @@ struct Needs {
   }
 
   void prefix(const std::string& key, bool reads, bool writes) {
-    add_right(rights, {reads, writes, key.empty() ? std::string(1, '\0') : key, prefix_end(key)});
+    add_permission(rights,
+                   {reads, writes, key.empty() ? std::string(1, '\0') : key, prefix_end(key)});
   }
   void read(const std::string& key) { prefix(key, true, false); }
   void use(const std::string& key) { prefix(key, true, true); }
@@ -76,7 +77,7 @@ void needs_of_election(Needs& needs) {
   if (needs.has(kLeaderFlag) || needs.has(kElectListenFlag)) {
     const election::Keys keys(needs.name());
     needs.read(keys.queue);
-    add_right(needs.rights, {true, false, keys.root, keys.roster});
+    add_permission(needs.rights, {true, false, keys.root, keys.roster});
     return;
   }
   needs_of_item(needs);
@@ -92,7 +93,7 @@ void needs_of_host(Needs& needs, const std::string& plan) {
   const rollout::Keys keys(plan);
   needs.read(keys.root);
   for (const auto& [first, end] : keys.host_ranges())
-    add_right(needs.rights, {false, true, first, end});
+    add_permission(needs.rights, {false, true, first, end});
   needs.read(registry::registry_prefix());
 }
 
@@ -133,15 +134,16 @@ void needs_of_range(Needs& needs) {
     return;
   const auto range = key_range(needs.command, 0);
   needs.lacks_name = range.key.empty();  // the empty prefix stands for all keys
-  add_right(needs.rights, {true, needs.command.verb->name == "del", range.key, range.range_end});
+  add_permission(needs.rights,
+                 {true, needs.command.verb->name == "del", range.key, range.range_end});
 }
 
-struct RightsRow {
+struct PermissionsRow {
   std::string_view verb;  // if it ends with a blank, the remaining verbs of that group
   void (*collect)(Needs& needs);
   const char* who = "the user";
 };
-constexpr RightsRow kRightsTable[] = {
+constexpr PermissionsRow kPermissionsTable[] = {
     {"lock", needs_of_lock},
     {"unlock", needs_of_item},
     {"elect", needs_of_election},
@@ -176,7 +178,7 @@ constexpr RightsRow kRightsTable[] = {
     {"watch", needs_of_range},
     {"put",
      [](Needs& needs) {
-       add_right(needs.rights, {true, true, needs.name()});
+       add_permission(needs.rights, {true, true, needs.name()});
      }},
     {"status", [](Needs&) {}},
     {"hosts", [](Needs&) {}},
@@ -185,11 +187,11 @@ constexpr RightsRow kRightsTable[] = {
     {"silence ", [](Needs& needs) { needs.use(std::string(roots::kSilences)); }},
 };
 
-const RightsRow* rights_row_of(const Verb& verb) {
-  const auto* const row = std::ranges::find_if(kRightsTable, [&](const RightsRow& one) {
+const PermissionsRow* permissions_row_of(const Verb& verb) {
+  const auto* const row = std::ranges::find_if(kPermissionsTable, [&](const PermissionsRow& one) {
     return one.verb.ends_with(' ') ? verb.name.starts_with(one.verb) : verb.name == one.verb;
   });
-  return row == std::end(kRightsTable) ? nullptr : row;
+  return row == std::end(kPermissionsTable) ? nullptr : row;
 }
 
 Result<Arguments> parse_loosely(std::vector<std::string> words) {
@@ -207,7 +209,7 @@ Result<Arguments> parse_loosely(std::vector<std::string> words) {
   return as_given;
 }
 
-Result<std::vector<Right>> rights_of_line(const std::string& line, std::string key_namespace) {
+Result<std::vector<Right>> permissions_of_line(const std::string& line, std::string key_namespace) {
   std::vector<std::string> words;
   try {
     words = boost::program_options::split_unix(line);
@@ -216,7 +218,8 @@ Result<std::vector<Right>> rights_of_line(const std::string& line, std::string k
   }
   const Result<Arguments> command = parse_loosely(std::move(words));
   if (!command) return command.error();
-  const RightsRow* const row = command->verb == nullptr ? nullptr : rights_row_of(*command->verb);
+  const PermissionsRow* const row =
+      command->verb == nullptr ? nullptr : permissions_row_of(*command->verb);
   if (row == nullptr)
     return usage_error("no rights are known for it; name a command such as 'lock deploy'");
   Needs needs{*command};
@@ -258,14 +261,14 @@ std::string setup_line_for(const Arguments& command) {
     if (word == "--") break;
     if (!word.empty()) words.push_back(shell_word(word));
   }
-  const auto wanted = rights_of_line(joined(words, " "), "");
+  const auto wanted = permissions_of_line(joined(words, " "), "");
   if (!wanted) return "";
   // Leaves out each word, or flag with its value, that makes no difference to the rights.
   for (auto at = std::ssize(words) - 1; at > 0; --at) {
     for (const int count : {2, 1}) {
       std::vector<std::string> fewer = words;
       fewer.erase(fewer.begin() + at, fewer.begin() + std::min(at + count, std::ssize(words)));
-      const auto rights = rights_of_line(joined(fewer, " "), "");
+      const auto rights = permissions_of_line(joined(fewer, " "), "");
       if (rights && *rights == *wanted) words = fewer;
     }
   }
@@ -274,14 +277,14 @@ std::string setup_line_for(const Arguments& command) {
 
 }  // namespace
 
-Result<std::vector<Right>> rights_for(const std::vector<std::string>& lines,
-                                      const std::string& key_namespace) {
+Result<std::vector<Right>> permissions_for(const std::vector<std::string>& lines,
+                                           const std::string& key_namespace) {
   std::vector<Right> all;
   for (const std::string& line : lines) {
-    const Result<std::vector<Right>> rights = rights_of_line(line, key_namespace);
+    const Result<std::vector<Right>> rights = permissions_of_line(line, key_namespace);
     if (!rights)
       return usage_error("--for " + shell_word(printable(line)) + ": " + rights.error().message);
-    for (const Right& right : *rights) add_right(all, right);
+    for (const Right& right : *rights) add_permission(all, right);
   }
   if (!lines.empty() && all.empty()) {
     return usage_error(
@@ -291,8 +294,8 @@ Result<std::vector<Right>> rights_for(const std::vector<std::string>& lines,
   return all;
 }
 
-Error with_needed_rights(const Arguments& arguments, Error error) {
-  const RightsRow* const row = rights_row_of(*arguments.verb);
+Error with_needed_permissions(const Arguments& arguments, Error error) {
+  const PermissionsRow* const row = permissions_row_of(*arguments.verb);
   if (error.reason != ErrorReason::missing_right || row == nullptr) return error;
   Needs needs{arguments};
   row->collect(needs);
@@ -309,17 +312,17 @@ Error with_needed_rights(const Arguments& arguments, Error error) {
   return with_grants(std::move(error), row->who, listing.rights, key_namespace);
 }
 
-Error with_needed_rights(const etcdserverpb::TxnRequest& txn, const std::string& key_namespace,
-                         Error error) {
+Error with_needed_permissions(const etcdserverpb::TxnRequest& txn, const std::string& key_namespace,
+                              Error error) {
   std::vector<Right> rights;
   const auto add = [&rights](const auto& range, bool writes) {
-    add_right(rights, {true, writes, range.key(), range.range_end()});
+    add_permission(rights, {true, writes, range.key(), range.range_end()});
   };
   for (const auto& compare : txn.compare()) add(compare, false);
   // The store checks both branches before it knows which one runs.
   for (const auto* branch : {&txn.success(), &txn.failure()}) {
     for (const auto& step : *branch) {
-      if (step.has_request_put()) add_right(rights, {true, true, step.request_put().key()});
+      if (step.has_request_put()) add_permission(rights, {true, true, step.request_put().key()});
       if (step.has_request_range()) add(step.request_range(), false);
       if (step.has_request_delete_range()) add(step.request_delete_range(), true);
     }
@@ -327,9 +330,9 @@ Error with_needed_rights(const etcdserverpb::TxnRequest& txn, const std::string&
   return with_grants(std::move(error), "the user", rights, key_namespace);
 }
 
-Error with_needed_rights(const std::vector<std::string>& words, Error error) {
+Error with_needed_permissions(const std::vector<std::string>& words, Error error) {
   const Result<Arguments> command = parse_loosely(words);
-  return command && command->verb != nullptr ? with_needed_rights(*command, std::move(error))
+  return command && command->verb != nullptr ? with_needed_permissions(*command, std::move(error))
                                              : error;
 }
 

@@ -18,16 +18,16 @@ inline constexpr Flag kForRow{
 // Returns the rights that command lines such as "elect db --register db" need. A line may omit
 // operands that do not affect its rights. The keys are in `key_namespace`, unless a line has its
 // own --namespace. Errors: invalid_argument, quoting the line.
-Result<std::vector<setup::Right>> rights_for(const std::vector<std::string>& lines,
-                                             const std::string& key_namespace);
+Result<std::vector<setup::Right>> permissions_for(const std::vector<std::string>& lines,
+                                                  const std::string& key_namespace);
 
 // If `error` is "permission denied", appends the commands that grant the rights which this verb
 // needs, and clears Error::reason. Returns other errors unchanged. fail() already calls this.
-Error with_needed_rights(const Arguments& arguments, Error error);
+Error with_needed_permissions(const Arguments& arguments, Error error);
 // Like the first overload, but advises granting the rights that the command line `words` needs.
-Error with_needed_rights(const std::vector<std::string>& words, Error error);
+Error with_needed_permissions(const std::vector<std::string>& words, Error error);
 // Like the first overload, but takes the keys from `txn`, because they are not on the command line.
-Error with_needed_rights(const etcdserverpb::TxnRequest& txn, const std::string& key_namespace,
-                         Error error);
+Error with_needed_permissions(const etcdserverpb::TxnRequest& txn, const std::string& key_namespace,
+                              Error error);
 
 }  // namespace conclave::cli

@@ -58,23 +58,24 @@ class GuardedStore final : public PartialStore {
       txn.failure.emplace_back(Get{.key = compare.key, .keys_only = true});
     }
     store_.txn(std::move(txn), deadline,
-               [guard = guard_, done = std::move(done)](Result<TxnResult> answer) {
-                 if (answer && !take_revisions(*guard, *answer)) return done(changed_meanwhile());
-                 done(std::move(answer));
+               [guard = guard_, done = std::move(done)](Result<TxnResult> response) {
+                 if (response && !take_revisions(*guard, *response))
+                   return done(changed_meanwhile());
+                 done(std::move(response));
                });
   }
 
  private:
   // Takes the results of the guard's reads out of the answer. False: the guard has failed.
-  static bool take_revisions(std::vector<Compare>& guard, TxnResult& answer) {
+  static bool take_revisions(std::vector<Compare>& guard, TxnResult& response) {
     for (auto compare = guard.rbegin(); compare != guard.rend(); ++compare) {
-      const std::vector<KeyValue>& kvs = std::get<GetResult>(answer.results.back()).kvs;
+      const std::vector<KeyValue>& kvs = std::get<GetResult>(response.results.back()).kvs;
       const KeyValue kv = kvs.empty() ? KeyValue() : kvs.front();
       const std::int64_t revision =
           compare->target == Compare::Target::mod_revision ? kv.mod_revision : kv.create_revision;
-      if (!answer.succeeded && revision != compare->number) return false;
+      if (!response.succeeded && revision != compare->number) return false;
       compare->number = revision;
-      answer.results.pop_back();
+      response.results.pop_back();
     }
     return true;
   }
@@ -245,10 +246,10 @@ Result<void> carry_out_on_host(Store& store, const Action& action, const HostTar
     if (Result<void> holds = check_guard(store, (*parts)[i].compares); !holds) return holds;
   }
   for (const Txn& part : *parts) {
-    const Result<TxnResult> answer = session::commit(store, part);
-    if (answer && answer->succeeded) continue;
-    if (&part == &parts->front()) return answer ? changed_meanwhile() : answer.error();
-    const std::string why = answer ? "one has changed meanwhile" : answer.error().message;
+    const Result<TxnResult> response = session::commit(store, part);
+    if (response && response->succeeded) continue;
+    if (&part == &parts->front()) return response ? changed_meanwhile() : response.error();
+    const std::string why = response ? "one has changed meanwhile" : response.error().message;
     return Error{Errc::mismatch, "this was done only for some of the instances: " + why};
   }
   return decided ? check_no_leader(store, target) : Result<void>();

@@ -79,12 +79,12 @@ std::vector<summary::Finding> member_findings(const MemberState& member,
 std::vector<summary::Finding> findings_of_quorum(const StoreState& state) {
   summary::Summary found;
   const std::vector<MemberState>& members = state.cluster.members;
-  const bool answers = std::ranges::any_of(
+  const bool responses = std::ranges::any_of(
       members, [](const MemberState& one) { return one.role < MemberState::Role::unreachable; });
   if (state.error) {
     found.problem("unavailable", "cannot be read", state.error_since_ms);
   }
-  if (answers && !state.cluster.has_leader) {
+  if (responses && !state.cluster.has_leader) {
     found.problem("no_leader", "has no leader");
   }
   if (std::ranges::count(members, MemberState::Role::leader, &MemberState::role) > 1) {

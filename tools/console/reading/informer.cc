@@ -23,7 +23,7 @@ constexpr milliseconds kPollInterval(2'000);
 // A right that is taken away shows at the next poll; one that is granted, at a thorough one.
 constexpr int kPollsUntilThorough = 5;
 // After a longer sleep than this, anything may have happened to the store.
-constexpr milliseconds kLongestSleep(6'000);
+constexpr milliseconds kSleepMax(6'000);
 // Deadlines pass without an event.
 constexpr milliseconds kClockInterval(100);
 constexpr milliseconds kLeastPause(20);
@@ -250,7 +250,7 @@ Result<void> Informer::load(const std::stop_token& stop) {
   if (options_.is_anonymous) {
     if (Result<void> open = check_open_to_all(client_, stop); !open) return open;
   }
-  Result<Rights> rights = read_rights(client_, options_.scope, stop);
+  Result<Rights> rights = read_permissions(client_, options_.scope, stop);
   if (!rights) return rights.error();
   Result<KeyCache> keys = read_recipe_keys(client_, *rights, stop);
   if (!keys) return keys.error();
@@ -302,7 +302,7 @@ void Informer::follow(const std::stop_token& stop) {
 void Informer::poll(const std::stop_token& stop) {
   for (int round = 1; !stop.stop_requested(); ++round) {
     const bool is_thorough = round % kPollsUntilThorough == 0;
-    check_rights(stop, is_thorough);
+    check_permissions(stop, is_thorough);
     // Renewing a detached lock changes no key. A lock that seems about to expire is asked at once.
     const std::int64_t soon_ms =
         session::wall_clock_ms() + kPollsUntilThorough * kPollInterval.count();
@@ -338,11 +338,11 @@ void Informer::poll(const std::stop_token& stop) {
     }
     const Instant asleep = BootClock::now();
     sleep_for(kPollInterval, stop);
-    if (BootClock::now() - asleep > kLongestSleep) must_reload_ = true;
+    if (BootClock::now() - asleep > kSleepMax) must_reload_ = true;
   }
 }
 
-void Informer::check_rights(const std::stop_token& stop, bool is_thorough) {
+void Informer::check_permissions(const std::stop_token& stop, bool is_thorough) {
   const auto rights = with_model([](const Model& model) {
     return model.is_loaded && !model.error() ? std::optional(model.rights) : std::nullopt;
   });
@@ -356,7 +356,7 @@ void Informer::check_rights(const std::stop_token& stop, bool is_thorough) {
   const Result<std::int64_t> probed = probe_ranges(client_, rights->reads, {.stop = stop});
   if (!probed) return record_error(probed.error());
   if (!is_thorough) return;
-  const Result<Rights> now = read_rights(client_, options_.scope, stop);
+  const Result<Rights> now = read_permissions(client_, options_.scope, stop);
   if (now && *now != *rights) must_reload_ = true;
 }
 

@@ -52,7 +52,7 @@ class Informer {
   // Applies watch events to the model, and returns when all keys must be read again.
   void follow(const std::stop_token& stop);
   void poll(const std::stop_token& stop);
-  void check_rights(const std::stop_token& stop, bool is_thorough);
+  void check_permissions(const std::stop_token& stop, bool is_thorough);
   void record_error(const Error& error);
   // Runs `edit` on the locked model, and calls on_change if the model changed. Changes to
   // Model::cache are detected automatically; `edit` must return true if it changed anything else.

@@ -74,7 +74,7 @@ void record_vanished(Names& names, const std::string& key) {
   };
   // An election's memory stays for ever, so it does not show that the election ran recently.
   const auto name = election::election_of(key);
-  if (name && key != election::Keys(*name).memory) add(names.elections, *name);
+  if (name && key != election::Keys(*name).history) add(names.elections, *name);
   const auto entry = registry::parse_key(key);
   if (entry && entry->kind == registry::EntryName::Kind::instance) {
     add(names.services, entry->service);
@@ -95,14 +95,14 @@ Names find_vanished(Client& client, const Model& model) {
     const auto last = next + std::min<std::ptrdiff_t>(wanted, kReadsInRequest);
     Txn txn;
     txn.success.assign(next, last);
-    const Result<TxnResult> answer = client.txn(std::move(txn));
-    if (!answer) {
-      if (answer.error().code != Errc::compacted) break;
+    const Result<TxnResult> response = client.txn(std::move(txn));
+    if (!response) {
+      if (response.error().code != Errc::compacted) break;
       is_halving = true;
       end = last - 1;
       continue;
     }
-    for (const OpResult& result : answer->results) {
+    for (const OpResult& result : response->results) {
       for (const KeyValue& kv : std::get<GetResult>(result).kvs) record_vanished(names, kv.key);
     }
     next = last;
@@ -111,7 +111,7 @@ Names find_vanished(Client& client, const Model& model) {
 }
 
 Result<void> load_once(Client& client, const Scope& scope, Model& model) {
-  Result<Rights> rights = read_rights(client, scope);
+  Result<Rights> rights = read_permissions(client, scope);
   if (!rights) return rights.error();
   Result<KeyCache> keys = read_recipe_keys(client, *rights);
   if (!keys) return keys.error();
@@ -128,8 +128,8 @@ Result<void> load_once(Client& client, const Scope& scope, Model& model) {
 Result<std::vector<std::string>> item_names(Client& client, const summary::Recipe& recipe) {
   if (recipe.names == nullptr) return read_visible_names(client, recipe);
   Result<std::vector<std::string>> names = recipe.names(client);
-  const bool lacks_right = !names && names.error().reason == ErrorReason::missing_right;
-  return lacks_right ? read_visible_names(client, recipe) : names;
+  const bool lacks_permission = !names && names.error().reason == ErrorReason::missing_right;
+  return lacks_permission ? read_visible_names(client, recipe) : names;
 }
 
 Result<std::vector<ProblemId>> problem_ids(Client& client, bool of_silences) {

@@ -130,7 +130,7 @@ Result<void> inspect_leases(
     if (stop.stop_requested()) return Error{Errc::cancelled, "the leases were not read"};
     const std::span<const LeaseId> batch = ids.first(std::min(ids.size(), kLeasesAtOnce));
     ids = ids.subspan(batch.size());
-    const auto answers = session::await<Result<Answers>>(store.executor(), [&](const auto& done) {
+    const auto responses = session::await<Result<Answers>>(store.executor(), [&](const auto& done) {
       const auto all = std::make_shared<Answers>();
       const Instant deadline = store.executor().now() + client.options().request_timeout;
       for (const LeaseId id : batch) {
@@ -141,8 +141,8 @@ Result<void> inspect_leases(
                          });
       }
     });
-    if (!answers) return answers.error();
-    for (const auto& [id, info] : *answers) {
+    if (!responses) return responses.error();
+    for (const auto& [id, info] : *responses) {
       if (Result<void> taken = take(id, info); !taken) return taken;
     }
   }
@@ -263,28 +263,28 @@ std::vector<std::string> find_namespaces(Client& client, const KeyRanges& ranges
 
 }  // namespace
 
-Result<Rights> read_rights(Client& client, const Scope& scope, const std::stop_token& stop) {
+Result<Rights> read_permissions(Client& client, const Scope& scope, const std::stop_token& stop) {
   const CallOptions options{.stop = stop};
   const KeyRanges wanted = scope.ranges();
   KeyRanges tried = scope.prefixes.empty() ? recipe_roots() : wanted;
   tried.push_back(silence_keys().front());
-  const Result<inspect::Grants> rights =
+  const Result<inspect::Grants> permissions =
       inspect::read_grants(client, merged(std::move(tried)), options);
-  if (!rights) return rights.error();
+  if (!permissions) return permissions.error();
   // Silences apply whatever the prefixes are. A user who may not read them is not told of a lack.
-  KeyRanges within = intersection(rights->reads, silence_keys());
+  KeyRanges within = intersection(permissions->reads, silence_keys());
   within.append_range(wanted);
   within = merged(std::move(within));
-  return Rights{intersection(rights->reads, within), intersection(rights->writes, within),
-                rights->is_of_login ? wanted : scope.browsable_without_login(), within};
+  return Rights{intersection(permissions->reads, within), intersection(permissions->writes, within),
+                permissions->is_of_login ? wanted : scope.browsable_without_login(), within};
 }
 
-Result<KeyCache> read_recipe_keys(Client& client, const Rights& rights,
+Result<KeyCache> read_recipe_keys(Client& client, const Rights& permissions,
                                   const std::stop_token& stop) {
   for (int attempt = 1;; ++attempt) {
-    Result<KeyCache> keys = read_recipe_keys_once(client, rights.reads, stop);
-    if (keys) keys->visibility = {rights.reads, rights.scope};
-    if (keys) keys->namespaces = find_namespaces(client, rights.reads, stop);
+    Result<KeyCache> keys = read_recipe_keys_once(client, permissions.reads, stop);
+    if (keys) keys->visibility = {permissions.reads, permissions.scope};
+    if (keys) keys->namespaces = find_namespaces(client, permissions.reads, stop);
     if (keys || keys.error().code != Errc::compacted || attempt == kReadAttempts) return keys;
   }
 }

@@ -94,7 +94,7 @@ Json instance_json(const Model& model, const KnownInstance& one) {
   return {{"service", page_text(instance.service)},
           {"id", page_text(instance.id)},
           {"address", label_text(instance.address)},
-          {"host", page_text(machine_of(instance))},
+          {"host", page_text(host_of(instance))},
           {"zone", label_text(instance.zone)},
           {"version", label_text(instance.version)},
           {"state", state_of(one)},

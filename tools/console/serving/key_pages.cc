@@ -8,7 +8,7 @@
 namespace conclave::console {
 namespace {
 
-constexpr std::size_t kVersionsInAnswer = 10;
+constexpr std::size_t kVersionsInResponse = 10;
 constexpr std::size_t kShownValueBytes = std::size_t{64} << 10;
 
 // What lies directly in the folder: keys, and folders with the number of their keys.
@@ -81,7 +81,7 @@ Result<std::string> key_versions(Client& client, const std::string& key, std::in
                                  const std::stop_token& stop) {
   Json versions = Json::array();
   const char* end = "more";
-  while (versions.size() < kVersionsInAnswer) {
+  while (versions.size() < kVersionsInResponse) {
     const Result<GetResult> read = client.get({.key = key, .revision = revision}, {.stop = stop});
     if (!read && read.error().code != Errc::compacted) return read.error();
     if (!read || read->kvs.empty()) {

@@ -18,7 +18,7 @@ namespace conclave::console {
 namespace {
 
 constexpr std::size_t kUsualLimit = 50;
-constexpr std::size_t kLargestLimit = 10'000;
+constexpr std::size_t kLimitMax = 10'000;
 // The rows of an item in a list of many.
 constexpr std::size_t kRowsInList = 8;
 constexpr std::size_t kCandidateValueBytesMax = 4'096;
@@ -289,10 +289,10 @@ Json overview_page(const Model& model, const PageQuery& query) {
   out["findings"] = first_of(model.cache.findings(), query.limit,
                              std::bind_front(finding_json, std::cref(model)));
   out["silences"] =
-      first_of(now.silences, kLargestLimit, std::bind_front(listed_silence_json, std::cref(model)));
-  out["members"] = first_of(now.cluster.members, kLargestLimit, member_json);
+      first_of(now.silences, kLimitMax, std::bind_front(listed_silence_json, std::cref(model)));
+  out["members"] = first_of(now.cluster.members, kLimitMax, member_json);
   const Sample* before = nullptr;
-  out["samples"] = first_of(model.samples, kLargestLimit, [&](const Sample& sample) {
+  out["samples"] = first_of(model.samples, kLimitMax, [&](const Sample& sample) {
     // Null: unknown. A restore moves the revision without a write, and takes a while.
     Json writes;
     const std::int64_t time_ms = before == nullptr ? 0 : sample.time_ms - before->time_ms;
@@ -407,7 +407,7 @@ std::optional<PageQuery> PageQuery::of(const http::Request& request) {
                   text("filter"), text("chosen"), kUsualLimit};
   const std::string limit = text("limit");
   std::from_chars(limit.data(), limit.data() + limit.size(), query.limit);
-  query.limit = std::clamp<std::size_t>(query.limit, 1, kLargestLimit);
+  query.limit = std::clamp<std::size_t>(query.limit, 1, kLimitMax);
   return query;
 }
 

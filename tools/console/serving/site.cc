@@ -38,7 +38,7 @@ constexpr std::chrono::seconds kLongPoll(5);
 constexpr std::size_t kRenderedMax = 32;
 constexpr const char* kRevocationsUnknown =
     "nothing is shown until a member has told the console which certificates are revoked";
-constexpr const char* kOnlyThisMachine =
+constexpr const char* kOnlyThisHost =
     "this console serves only its own machine, because the cluster has no login. To let other "
     "machines in, run `conclave auth enable`, demand certificates with --trusted-ca-file, or start "
     "the console with --trust-network";
@@ -57,11 +57,11 @@ void send_protected(const http::Reply& reply, http::Response response) {
   reply.send(with_protections(std::move(response)));
 }
 
-http::Response answer_of(int status, const Json& json) {
+http::Response response_of(int status, const Json& json) {
   return http::json_response(status, http::Body::of(json.dump()));
 }
 
-http::Response error_answer(const Error& error) {
+http::Response error_response(const Error& error) {
   switch (error.code) {
     case Errc::invalid_argument:
       return http::text_response(400, error.message);
@@ -78,11 +78,11 @@ http::Response error_answer(const Error& error) {
   }
 }
 
-http::Response busy_answer() {
+http::Response busy_response() {
   return http::text_response(503, "the console is busy; nothing was done");
 }
 
-http::Response file_answer(std::string_view name) {
+http::Response file_response(std::string_view name) {
   constexpr std::pair<std::string_view, const char*> kTypes[] = {
       {".html", "text/html; charset=utf-8"},
       {".css", "text/css; charset=utf-8"},
@@ -148,21 +148,21 @@ Result<void> check_browsable(Viewer& viewer, const std::string& key, const std::
 }
 
 // The pages leave this out, because they are read again every few seconds for all queues.
-http::Response task_error_answer(Viewer& viewer, const std::string& name, const std::string& id,
-                                 std::uint16_t limit, const std::stop_token& stop) {
+http::Response task_error_response(Viewer& viewer, const std::string& name, const std::string& id,
+                                   std::uint16_t limit, const std::stop_token& stop) {
   const tasks::Keys keys(name);
   for (const std::string& key : {keys.task(id), keys.output(id)}) {
-    if (auto may = check_browsable(viewer, key, stop); !may) return error_answer(may.error());
+    if (auto may = check_browsable(viewer, key, stop); !may) return error_response(may.error());
   }
   const auto task = id.empty() ? TaskDetails() : TaskQueue(viewer.client, name).details(id);
   // The list must still be shown after the chosen task has been retried and has finished.
   if (!task && (limit == 0 || task.error().code != Errc::not_found))
-    return error_answer(task.error());
+    return error_response(task.error());
   const auto queue = limit > 0 ? read_task_queue(viewer.client, name, limit) : TaskQueueRecord();
-  if (!queue) return error_answer(queue.error());
-  return answer_of(200, {{"reason", task ? page_text(task->info.reason) : ""},
-                         {"output", task ? page_text(task->output) : ""},
-                         {"queue", limit > 0 ? task_queue_json(*queue, limit) : Json()}});
+  if (!queue) return error_response(queue.error());
+  return response_of(200, {{"reason", task ? page_text(task->info.reason) : ""},
+                           {"output", task ? page_text(task->output) : ""},
+                           {"queue", limit > 0 ? task_queue_json(*queue, limit) : Json()}});
 }
 
 // The visitor must see the problem or its item, so the console acts only within its prefixes.
@@ -335,15 +335,15 @@ class Site {
     }
     const bool is_stranger = !options_.access.admits_network && !is_this_machine(request.peer_ip);
     if (is_stranger && !is("GET", "/metrics")) {
-      if (lacks_login()) return send_protected(reply, http::text_response(403, kOnlyThisMachine));
+      if (lacks_login()) return send_protected(reply, http::text_response(403, kOnlyThisHost));
       // The page is refused too, so that nobody types a password into it.
       if (!options_.access.has_tls) {
         return send_protected(reply, http::text_response(403, kPasswordNeedsTls));
       }
     }
-    if (is("GET", "/")) return send_protected(reply, file_answer("index.html"));
+    if (is("GET", "/")) return send_protected(reply, file_response("index.html"));
     if (is("GET", "") && folder.ends_with("/assets/"))
-      return send_protected(reply, file_answer(file));
+      return send_protected(reply, file_response(file));
     if (!admits_visitors_) return serve_outage(request, reply);
     if (is("GET", "/metrics")) return serve_metrics(request, reply);
     if (is("GET", "/api/page")) return serve_page(request, reply, is_stranger);
@@ -352,7 +352,7 @@ class Site {
       logins_.close_session(token_in(request));
       expire_sessions();
       wake_waiters();
-      return send_protected(reply, answer_of(200, Json::object()));
+      return send_protected(reply, response_of(200, Json::object()));
     }
     if (!is("GET", "/api/key") && !is("GET", "/api/task") && !is("POST", "/api/command") &&
         !is("POST", "/api/act")) {
@@ -441,7 +441,7 @@ class Site {
         expire_sessions();
       });
     });
-    if (!is_taken) send_protected(reply, busy_answer());
+    if (!is_taken) send_protected(reply, busy_response());
   }
 
   void serve_outage(const http::Request& request, const http::Reply& reply) {
@@ -451,7 +451,7 @@ class Site {
     }
     const std::optional<PageQuery> query = PageQuery::of(request);
     if (!query || !request.path.ends_with("/api/page")) {
-      return send_protected(reply, error_answer(outage_.error().value()));
+      return send_protected(reply, error_response(outage_.error().value()));
     }
     if (request.parameter("after") == "outage") {
       return reply.after(std::chrono::seconds(1), [reply] { send_protected(reply, {204}); });
@@ -527,11 +527,12 @@ class Site {
       };
       const auto limit = leading_integer<std::uint16_t>(text("limit"));
       if (request.path.ends_with("/task"))
-        return task_error_answer(as, text("name"), text("id"), limit, stop);
-      if (auto may = check_browsable(as, text("key"), stop); !may) return error_answer(may.error());
+        return task_error_response(as, text("name"), text("id"), limit, stop);
+      if (auto may = check_browsable(as, text("key"), stop); !may)
+        return error_response(may.error());
       const auto revision = leading_integer<std::int64_t>(text("revision"));
       Result<std::string> json = key_versions(as.client, text("key"), revision, stop);
-      if (!json) return error_answer(json.error());
+      if (!json) return error_response(json.error());
       return http::json_response(200, http::Body::of(*std::move(json)));
     });
   }
@@ -540,24 +541,24 @@ class Site {
     auto fields = fields_in(request.body);
     log_in(fields["user"], fields["password"], /*is_scrape=*/false, reply,
            [this, reply](const Result<ViewerPointer>& viewer) {
-             if (!viewer) return send_protected(reply, error_answer(viewer.error()));
+             if (!viewer) return send_protected(reply, error_response(viewer.error()));
              const Result<std::string> token = logins_.open_session(*viewer, BootClock::now());
-             send_protected(
-                 reply, token ? answer_of(200, {{"token", *token}}) : error_answer(token.error()));
+             send_protected(reply, token ? response_of(200, {{"token", *token}})
+                                         : error_response(token.error()));
            });
   }
 
   void serve_action(const ViewerPointer& viewer, const http::Request& request,
                     const http::Reply& reply, bool only_shows) {
     const Result<Action> action = action_in(request.body);
-    if (!action) return send_protected(reply, error_answer(action.error()));
+    if (!action) return send_protected(reply, error_response(action.error()));
     const std::string command = options_.command_line(command_of(*action), viewer->user());
     if (only_shows) {
       const std::string warning = viewer->informer.with_model([&action](const Model& model) {
         return warning_for(model.cache.state(), model.cache.keys(), *action);
       });
-      return send_protected(reply, answer_of(200, {{"command", page_text(command)},
-                                                   {"warning", page_text(warning)}}));
+      return send_protected(reply, response_of(200, {{"command", page_text(command)},
+                                                     {"warning", page_text(warning)}}));
     }
     const std::string refusal = action_refusal(options_.access, viewer != anonymous_);
     if (!refusal.empty()) return send_protected(reply, http::text_response(403, refusal));
@@ -565,14 +566,15 @@ class Site {
       std::string warning;
       const auto done = act_as(as, options_.source.scope, action, warning, stop_.get_token());
       options_.log(command + (done ? ": done" : ": " + done.error().message));
-      return done ? answer_of(200, {{"warning", page_text(warning)}}) : error_answer(done.error());
+      return done ? response_of(200, {{"warning", page_text(warning)}})
+                  : error_response(done.error());
     });
   }
 
   void serve_metrics(const http::Request& request, const http::Reply& reply) {
     const auto serve = [this, reply](const Result<ViewerPointer>& viewer) {
       if (!viewer && viewer.error().code != Errc::permission_denied) {
-        return send_protected(reply, error_answer(viewer.error()));
+        return send_protected(reply, error_response(viewer.error()));
       }
       if (!viewer) {
         http::Response refusal = http::text_response(401, "log in as a user of the store");
@@ -600,11 +602,11 @@ class Site {
     const std::string reason = anonymous_->informer.with_model([](const Model& model) {
       return model.error() && !model.needs_login ? "the cluster does not answer" : "";
     });
-    return answer_of(200, {{"health", "true"}, {"reason", reason}});
+    return response_of(200, {{"health", "true"}, {"reason", reason}});
   }
 
   http::Response login_request() const {
-    return answer_of(401, {{"title", label_text(options_.title)}, {"color", options_.color}});
+    return response_of(401, {{"title", label_text(options_.title)}, {"color", options_.color}});
   }
 
   // Runs what blocks on another thread, and sends its result.
@@ -612,7 +614,7 @@ class Site {
                     std::function<http::Response(Viewer&)> work) {
     const bool is_taken = work_.run(
         [viewer, reply, work = std::move(work)] { send_protected(reply, work(*viewer)); });
-    if (!is_taken) send_protected(reply, busy_answer());
+    if (!is_taken) send_protected(reply, busy_response());
   }
 
   const http::Server& server_;

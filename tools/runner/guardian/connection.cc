@@ -16,14 +16,14 @@ namespace conclave {
 Result<pid_t> fork_connected(UniqueFd& connection, const char* name, std::span<char> command_line,
                              const std::function<void(UniqueFd)>& run) {
   // Room for the longest name and the longest value that a process can be given in its environment.
-  constexpr int kLongestPacket = 512 * 1024;
+  constexpr int kPacketMax = 512 * 1024;
   int pair[2];
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0) {
     return errno_error("cannot make a socket pair", errno);
   }
   connection = UniqueFd(pair[0]);
   UniqueFd childs_end(pair[1]);
-  ::setsockopt(connection.get(), SOL_SOCKET, SO_SNDBUF, &kLongestPacket, sizeof(kLongestPacket));
+  ::setsockopt(connection.get(), SOL_SOCKET, SO_SNDBUF, &kPacketMax, sizeof(kPacketMax));
   const pid_t child = ::fork();
   if (child < 0) return Error{Errc::io, std::string("cannot fork") + kProcessLimitAdvice};
   if (child > 0) return child;

@@ -33,8 +33,8 @@ void try_to_tell(std::string_view line) {
     pollfd sink{STDERR_FILENO, POLLOUT, 0};
     if (::poll(&sink, 1, /*timeout=*/1000) <= 0) return;
     // A pipe that is writable has room for PIPE_BUF bytes, and perhaps for no more.
-    const std::string_view piece = rest.substr(0, PIPE_BUF);
-    const ssize_t written = ::write(STDERR_FILENO, piece.data(), piece.size());
+    const std::string_view chunk = rest.substr(0, PIPE_BUF);
+    const ssize_t written = ::write(STDERR_FILENO, chunk.data(), chunk.size());
     if (written <= 0) return;
     rest.remove_prefix(static_cast<std::size_t>(written));
   }

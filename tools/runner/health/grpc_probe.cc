@@ -17,7 +17,7 @@ namespace conclave {
 namespace {
 
 constexpr std::size_t kGrpcPrefixBytes = 5;  // whether it is compressed, and the length
-constexpr std::size_t kGrpcAnswerBytesMax = 4096;
+constexpr std::size_t kGrpcResponseBytesMax = 4096;
 
 struct HealthCall {
   std::string unsent{};
@@ -59,7 +59,7 @@ std::shared_ptr<nghttp2_session> health_session(HealthCall& call) {
       callbacks, [](nghttp2_session*, std::uint8_t, std::int32_t, const std::uint8_t* bytes,
                     std::size_t size, void* user) {
         auto& own = *static_cast<HealthCall*>(user);
-        if (own.message.size() < kGrpcAnswerBytesMax) own.message += as_chars(bytes, size);
+        if (own.message.size() < kGrpcResponseBytesMax) own.message += as_chars(bytes, size);
         return 0;
       });
   nghttp2_session_callbacks_set_on_stream_close_callback(
@@ -113,13 +113,13 @@ Result<void> verdict_on_health_call(const HealthCall& call) {
   if (call.grpc_status != "0") {
     return Error{Errc::io, "it answers gRPC status " + call.grpc_status + " " + call.grpc_message};
   }
-  Answer answer;
+  Answer response;
   if (call.message.size() < kGrpcPrefixBytes || call.message.front() != '\0' ||
-      !answer.ParseFromString(call.message.substr(kGrpcPrefixBytes))) {
+      !response.ParseFromString(call.message.substr(kGrpcPrefixBytes))) {
     return Error{Errc::io, "the answer cannot be read"};
   }
-  if (answer.status() == Answer::SERVING) return {};
-  return Error{Errc::io, "it answers " + Answer::ServingStatus_Name(answer.status())};
+  if (response.status() == Answer::SERVING) return {};
+  return Error{Errc::io, "it answers " + Answer::ServingStatus_Name(response.status())};
 }
 
 }  // namespace

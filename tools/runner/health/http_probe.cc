@@ -14,11 +14,11 @@
 namespace conclave {
 namespace {
 
-using AnswerParser = boost::beast::http::response_parser<boost::beast::http::buffer_body>;
+using ResponseParser = boost::beast::http::response_parser<boost::beast::http::buffer_body>;
 
 // With one more read it stays below the 64 KiB of a field at which Beast throws.
-constexpr std::uint32_t kAnswerHeadBytesMax = 60'000;
-constexpr char kClosedWithinAnswer[] = "the connection was closed within the answer";
+constexpr std::uint32_t kResponseHeadBytesMax = 60'000;
+constexpr char kClosedWithinResponse[] = "the connection was closed within the answer";
 
 std::string probe_request(const ProbeTarget& target) {
   std::string request =
@@ -38,7 +38,7 @@ std::string probe_request(const ProbeTarget& target) {
 // What a check needs of the head of an answer. Health pages are often shell scripts, which end
 // lines with LF alone, leave out the empty line, or send a status line and nothing else. So Beast,
 // which is strict, gets only these lines.
-struct AnswerHead {
+struct ResponseHead {
   std::string status_line{};
   std::string framing{};  // the header that tells where the body ends; empty: with the connection
 
@@ -59,17 +59,18 @@ struct AnswerHead {
   }
 };
 
-Result<AnswerHead> take_answer_head(ProbeConnection& connection, bool has_tls, std::string& input) {
-  AnswerHead head;
+Result<ResponseHead> take_response_head(ProbeConnection& connection, bool has_tls,
+                                        std::string& input) {
+  ResponseHead head;
   std::size_t bytes = 0;
   for (bool is_open = true;;) {
     const std::size_t end = input.find('\n');
     const bool is_first = bytes == 0;
-    if (bytes + std::min(end, input.size()) > (is_first ? 1024 : kAnswerHeadBytesMax)) {
+    if (bytes + std::min(end, input.size()) > (is_first ? 1024 : kResponseHeadBytesMax)) {
       return Error{Errc::io, is_first ? "the answer is no HTTP" : "the head is too long"};
     }
     if (end == std::string::npos) {
-      if (!is_open && is_first) return Error{Errc::io, kClosedWithinAnswer};
+      if (!is_open && is_first) return Error{Errc::io, kClosedWithinResponse};
       if (!is_open) {
         input.clear();
         return head;
@@ -94,17 +95,17 @@ Result<AnswerHead> take_answer_head(ProbeConnection& connection, bool has_tls, s
   }
 }
 
-Result<void> skip_answer_body(ProbeConnection& connection, bool has_tls, AnswerParser& parser,
-                              std::string& input) {
+Result<void> skip_response_body(ProbeConnection& connection, bool has_tls, ResponseParser& parser,
+                                std::string& input) {
   namespace http = boost::beast::http;
   boost::beast::error_code error;
   for (bool needs_more = input.empty(); !parser.is_done();) {
     if (needs_more) {
-      if (input.size() > kAnswerHeadBytesMax) return Error{Errc::io, "the answer is no HTTP"};
+      if (input.size() > kResponseHeadBytesMax) return Error{Errc::io, "the answer is no HTTP"};
       const Result<bool> more = connection.receive(input, parser.need_eof() && !has_tls);
       if (!more) return more.error();
       if (!*more && parser.need_eof()) return {};
-      if (!*more) return Error{Errc::io, kClosedWithinAnswer};
+      if (!*more) return Error{Errc::io, kClosedWithinResponse};
     }
     char unread[4096];
     parser.get().body().data = unread;
@@ -123,11 +124,11 @@ Result<void> skip_answer_body(ProbeConnection& connection, bool has_tls, AnswerP
 Result<void> ask_by_http(ProbeConnection& connection, const ProbeTarget& target) {
   if (Result<void> sent = connection.send(probe_request(target)); !sent) return sent;
   for (std::string input;;) {
-    const Result<AnswerHead> head = take_answer_head(connection, target.has_tls, input);
+    const Result<ResponseHead> head = take_response_head(connection, target.has_tls, input);
     if (!head) return head.error();
-    AnswerParser parser;
+    ResponseParser parser;
     parser.skip(target.method == "HEAD");
-    parser.header_limit(2 * kAnswerHeadBytesMax);
+    parser.header_limit(2 * kResponseHeadBytesMax);
     parser.body_limit(std::numeric_limits<std::uint64_t>::max());
     boost::beast::error_code error;
     const std::string strict = head->for_beast();
@@ -139,7 +140,7 @@ Result<void> ask_by_http(ProbeConnection& connection, const ProbeTarget& target)
       return range.first <= status && status <= range.second;
     });
     if (!is_expected) return Error{Errc::io, "it answers " + head->status_line};
-    return skip_answer_body(connection, target.has_tls, parser, input);
+    return skip_response_body(connection, target.has_tls, parser, input);
   }
 }
 

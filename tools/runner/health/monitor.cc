@@ -48,7 +48,7 @@ int poll_timeout_ms(Instant deadline) {
 
 }  // namespace
 
-bool MonitorAnswer::take_line(std::string_view line) {
+bool MonitorResponse::take_line(std::string_view line) {
   line = trimmed(line);
   const std::string_view word = take_until(line, ' ');
   const auto number = parse_integer<std::int64_t>(trimmed(line));
@@ -63,8 +63,8 @@ bool MonitorAnswer::take_line(std::string_view line) {
 Result<Monitor> Monitor::prepare(const std::string& line, std::string name, Environment environment,
                                  std::span<char> command_line) {
   Pipe questions;
-  Pipe answers;
-  for (Pipe* pipe : {&questions, &answers}) {
+  Pipe responses;
+  for (Pipe* pipe : {&questions, &responses}) {
     int ends[2];
     if (::pipe2(ends, O_CLOEXEC) != 0) return errno_error("cannot make a pipe", errno);
     *pipe = {UniqueFd(ends[0]), UniqueFd(ends[1])};
@@ -79,7 +79,7 @@ Result<Monitor> Monitor::prepare(const std::string& line, std::string name, Envi
   if (!own_input.valid() || !own_output.valid()) return errno_error("cannot make a pipe", errno);
   // NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): the loop has opened both pipes
   ::dup2(questions.read_end.get(), STDIN_FILENO);
-  ::dup2(answers.write_end.get(), STDOUT_FILENO);
+  ::dup2(responses.write_end.get(), STDOUT_FILENO);
   auto guarded = GuardedCommand::prepare(
       {"/bin/sh", "-c", line}, {.repeated = true, .outlasts_readers = true}, command_line);
   ::dup2(own_input.get(), STDIN_FILENO);
@@ -88,38 +88,38 @@ Result<Monitor> Monitor::prepare(const std::string& line, std::string name, Envi
   if (!guarded) return guarded.error();
   // Its reports go to standard output. The variable is for code that it shares with other hooks.
   environment.emplace_back("CONCLAVE_REPORT", "/dev/null");
-  return Monitor(*std::move(guarded), std::move(questions), std::move(answers), std::move(peers),
+  return Monitor(*std::move(guarded), std::move(questions), std::move(responses), std::move(peers),
                  std::move(name), std::move(environment));
 }
 
-MonitorAnswer Monitor::ask(std::string_view role, std::string_view leader, Duration timeout,
-                           const std::stop_token& stop) {
+MonitorResponse Monitor::ask(std::string_view role, std::string_view leader, Duration timeout,
+                             const std::stop_token& stop) {
   const Instant deadline = BootClock::now() + timeout;
   if (state_ != State::running && !start(deadline, stop)) return {};
   // What it has printed without a question says nothing about this round.
-  take_unread(answers_.read_end);
+  take_unread(responses_.read_end);
   const std::string question =
       formatted("{} {}\n", role, printable(std::string(leader.substr(0, kQuestionLeaderBytesMax))));
-  Result<MonitorAnswer> answer = Error{Errc::io, "cannot be asked"};
+  Result<MonitorResponse> response = Error{Errc::io, "cannot be asked"};
   if (::write(questions_.write_end.get(), question.data(), question.size()) > 0) {
-    answer = await_answer(deadline, stop);
+    response = await_response(deadline, stop);
   }
-  if (answer) {
+  if (response) {
     has_answered_ = true;
     told_.clear();
     pauses_.reset();
-    watch(answer->report.watched_pid);
-    return *std::move(answer);
+    watch(response->report.watched_pid);
+    return *std::move(response);
   }
   line_.terminate();
   state_ = State::ending;
   if (stop.stop_requested()) return {};
-  if (answer.error().code == Errc::timed_out && has_answered_) {
-    return {.health = MonitorAnswer::Health::fail,
+  if (response.error().code == Errc::timed_out && has_answered_) {
+    return {.health = MonitorResponse::Health::fail,
             .report = {.error = "no answer within " + go_duration(timeout)}};
   }
   start_at_ = BootClock::now() + pauses_.next();
-  if (std::exchange(told_, answer.error().message) != answer.error().message) {
+  if (std::exchange(told_, response.error().message) != response.error().message) {
     remark(formatted("{} {}; using check and priority-from until it works", name_, told_));
   }
   return {};
@@ -134,27 +134,27 @@ bool Monitor::start(Instant deadline, const std::stop_token& stop) {
     if (!await_end(line_, stop, std::min(deadline, soon))) return false;
   }
   take_unread(questions_.read_end);
-  take_unread(answers_.read_end);
+  take_unread(responses_.read_end);
   start_once(line_, environment_);
   state_ = State::running;
   return true;
 }
 
-Result<MonitorAnswer> Monitor::await_answer(Instant deadline, const std::stop_token& stop) {
+Result<MonitorResponse> Monitor::await_response(Instant deadline, const std::stop_token& stop) {
   const StopEvent stopped(stop);
-  MonitorAnswer answer;
+  MonitorResponse response;
   LineBuffer buffer;
   for (;;) {
     pollfd sources[3] = {
-        {answers_.read_end.get(), POLLIN, 0}, {line_.fd(), POLLIN, 0}, {stopped.fd(), POLLIN, 0}};
+        {responses_.read_end.get(), POLLIN, 0}, {line_.fd(), POLLIN, 0}, {stopped.fd(), POLLIN, 0}};
     ::poll(sources, 3, poll_timeout_ms(deadline));
-    for (const std::string& line : buffer.add(take_unread(answers_.read_end))) {
-      if (trimmed(line).empty() || answer.report.add_line(line)) continue;
-      if (!answer.take_line(line)) {
+    for (const std::string& line : buffer.add(take_unread(responses_.read_end))) {
+      if (trimmed(line).empty() || response.report.add_line(line)) continue;
+      if (!response.take_line(line)) {
         return Error{Errc::io, "has printed \"" + printable(line.substr(0, 60)) +
                                    "\" in the place of an answer"};
       }
-      if (unread_bytes(questions_.read_end) == 0) return answer;
+      if (unread_bytes(questions_.read_end) == 0) return response;
       return Error{Errc::io, "has answered before it has read the question"};
     }
     if (line_.poll_end()) return Error{Errc::io, "has ended"};

@@ -19,7 +19,7 @@ namespace conclave::runner {
 
 // A monitor's answer for one round of checks. A default-constructed answer tells the caller to run
 // the hooks `check` and `priority-from` instead.
-struct MonitorAnswer {
+struct MonitorResponse {
   enum class Health : std::uint8_t { ok, fail, check };
   Health health = Health::check;
   // The service's replication position, or nullopt if the hook `priority-from` must supply it.
@@ -44,9 +44,9 @@ class Monitor {
 
   // Queries the monitor, and blocks for at most `timeout`. A timeout counts as a failed check if
   // the monitor has ever answered. A monitor that exits or breaks the protocol yields a default
-  // MonitorAnswer. After any such fault, it is terminated, and a later call restarts it.
-  MonitorAnswer ask(std::string_view role, std::string_view leader, Duration timeout,
-                    const std::stop_token& stop);
+  // MonitorResponse. After any such fault, it is terminated, and a later call restarts it.
+  MonitorResponse ask(std::string_view role, std::string_view leader, Duration timeout,
+                      const std::stop_token& stop);
   // Sleeps until `deadline`. Returns true early if the monitor or the watched process exits. The
   // monitor names the watched process with `watch-pid`. Each exit is reported only once.
   bool await_exit(Instant deadline, const std::stop_token& stop);
@@ -62,25 +62,25 @@ class Monitor {
     UniqueFd read_end;
     UniqueFd write_end;
   };
-  Monitor(GuardedCommand line, Pipe questions, Pipe answers, UniqueFd peers, std::string name,
+  Monitor(GuardedCommand line, Pipe questions, Pipe responses, UniqueFd peers, std::string name,
           Environment environment)
       : line_(std::move(line)),
         questions_(std::move(questions)),
-        answers_(std::move(answers)),
+        responses_(std::move(responses)),
         peers_(std::move(peers)),
         name_(std::move(name)),
         environment_(std::move(environment)) {}
 
   bool start(Instant deadline, const std::stop_token& stop);
   // Fails with timed_out, or with `io` if the monitor exits or breaks the protocol.
-  Result<MonitorAnswer> await_answer(Instant deadline, const std::stop_token& stop);
+  Result<MonitorResponse> await_response(Instant deadline, const std::stop_token& stop);
   void watch(pid_t pid);
 
   enum class State : std::uint8_t { stopped, running, ending };
 
   GuardedCommand line_;
   Pipe questions_;
-  Pipe answers_;
+  Pipe responses_;
   UniqueFd peers_;
   std::string name_;
   Environment environment_;

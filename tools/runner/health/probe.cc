@@ -151,19 +151,19 @@ Result<std::vector<SocketAddress>> Probe::resolve(Instant deadline,
                                                   const std::stop_token& stop) const {
   if (auto numeric = resolve_host(target_.host, target_.port, AI_NUMERICHOST)) return numeric;
   Error failure{Errc::io, "the name " + target_.host + " is not resolved in time"};
-  const auto learn = [&](const std::vector<HostLookups::Answer>& answers) {
-    for (const auto& [host, addresses, at] : answers) {
+  const auto learn = [&](const std::vector<HostLookups::Answer>& responses) {
+    for (const auto& [host, addresses, at] : responses) {
       if (!addresses) failure.message = host + ": " + addresses.error().message;
       if (addresses || addresses.error().code == Errc::not_found)
         known_addresses_ = addresses.value_or(std::vector<SocketAddress>());
     }
   };
   // If an earlier check's lookup still runs, this one waits for it, so that lookups do not pile up.
-  learn(lookups_->take_answers());
+  learn(lookups_->take_responses());
   if (!lookups_->is_busy()) lookups_->ask(target_.host);
   // A silent name server must not use up the time in which a known instance may answer.
   if (!known_addresses_.empty()) deadline -= (deadline - BootClock::now()) * 9 / 10;
-  learn(lookups_->await_answers(deadline, stop));
+  learn(lookups_->await_responses(deadline, stop));
   if (known_addresses_.empty()) return failure;
   return known_addresses_;
 }

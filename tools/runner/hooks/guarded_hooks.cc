@@ -38,7 +38,7 @@ constexpr char kHookEndMark = 0x7f;
 
 // While something runs, or the candidate is gone, the guardian looks this often for what wakes no
 // poll(): a hook's progress, a stopped guardian, the candidate's next process.
-constexpr int kLongestHookWaitMs = 200;
+constexpr int kHookWaitMsMax = 200;
 // A hook that outlasts SIGKILL for this long hangs in the kernel, as on a dead disk. It will run no
 // further instruction, so the next hook need not wait for it.
 constexpr Duration kUnkillableAfter = std::chrono::seconds(2);
@@ -318,7 +318,7 @@ class HookGuardian {
                          {signals_.get(), POLLIN, 0},
                          {hook_ ? hook_->fd() : -1, POLLIN, 0},
                          {command_ ? command_->fd() : -1, POLLIN, 0}};
-    ::poll(sources, 5, rests ? -1 : kLongestHookWaitMs);
+    ::poll(sources, 5, rests ? -1 : kHookWaitMsMax);
   }
 
   UniqueFd connection_;

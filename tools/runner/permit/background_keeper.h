@@ -24,13 +24,13 @@ inline std::optional<Instant> keeper_deadline(std::optional<Instant> timeout_at)
 // `on_fact` is called on the background thread. The store must outlive this object.
 class BackgroundKeeper {
  public:
-  using OnFact = std::function<void(const semaphore::PermitKeeper::Fact&)>;
+  using OnEvent = std::function<void(const semaphore::PermitKeeper::Fact&)>;
 
-  BackgroundKeeper(Store& store, std::shared_ptr<semaphore::PermitKeeper> keeper, OnFact on_fact)
+  BackgroundKeeper(Store& store, std::shared_ptr<semaphore::PermitKeeper> keeper, OnEvent on_event)
       : lost_(keeper->lost()),
         thread_([this, &store, keeper = std::move(keeper),
-                 on_fact = std::move(on_fact)](const std::stop_token& token) {
-          result_ = machine::run_operation(store, keeper, token, std::nullopt, on_fact);
+                 on_event = std::move(on_event)](const std::stop_token& token) {
+          result_ = machine::run_operation(store, keeper, token, std::nullopt, on_event);
         }) {}
 
   std::stop_token lost() const { return lost_; }

@@ -61,11 +61,11 @@ Txn PinKeeper::read_request() const {
 }
 
 Result<PinKeeper::Evidence> PinKeeper::take_snapshot(machine::Clocks /*clocks*/,
-                                                     const TxnResult& answer) {
+                                                     const TxnResult& response) {
   is_copying_ = false;
   const Holder& own = run_.holder;
-  snapshot_ = {.revision = answer.revision};
-  for (const OpResult& result : answer.results) {
+  snapshot_ = {.revision = response.revision};
+  for (const OpResult& result : response.results) {
     const auto* found = std::get_if<GetResult>(&result);
     if (found == nullptr)
       return Error{Errc::refused, "the server's answer does not match the request"};

@@ -37,7 +37,7 @@ class PinKeeper final : public semaphore::PermitKeeper {
   };
 
   Txn read_request() const override;
-  Result<Evidence> take_snapshot(machine::Clocks clocks, const TxnResult& answer) override;
+  Result<Evidence> take_snapshot(machine::Clocks clocks, const TxnResult& response) override;
   void on_held(machine::Clocks clocks) override;
   bool conclude(machine::Clocks clocks) override;
   void reinstate(machine::Clocks clocks) override;

@@ -64,14 +64,14 @@ void PinnedHost::on_disk_result(const Result<void>& done) {
   if (has_begun_) host_.warn(done.error().message);
 }
 
-void PinnedHost::on_fact(const PinKeeper::Fact& fact) {
-  if (const auto* changes = std::get_if<PinKeeper::Save>(&fact)) {
+void PinnedHost::on_fact(const PinKeeper::Fact& event) {
+  if (const auto* changes = std::get_if<PinKeeper::Save>(&event)) {
     on_disk_result(save(*changes));
-  } else if (std::holds_alternative<PinKeeper::Polling>(fact)) {
+  } else if (std::holds_alternative<PinKeeper::Polling>(event)) {
     on_disk_result(read_checkpoint());
-  } else if (std::holds_alternative<PinKeeper::Reinstated>(fact)) {
+  } else if (std::holds_alternative<PinKeeper::Reinstated>(event)) {
     host_.warn("the store had lost " + what_ + ", and has it again");
-  } else if (const auto* outage = std::get_if<machine::Outage>(&fact)) {
+  } else if (const auto* outage = std::get_if<machine::Outage>(&event)) {
     if (std::exchange(in_outage_, true)) return;
     host_.tell(what_ + " is pinned, and stays held while the cluster is unavailable (" +
                outage->error.message + ")");

@@ -33,7 +33,7 @@ class PinnedHost {
   // first, so that a later process can record it if this process dies.
   Keeper finish(const RunResult& result);
 
-  void on_fact(const PinKeeper::Fact& fact);
+  void on_fact(const PinKeeper::Fact& event);
   // Returns whether the command may run. Fails with the keeper's error, or with `io`. If the error
   // is not_held, the local files are deleted, and the caller must send receipt_removal() once.
   Result<bool> on_ended(const Result<void>& ended);

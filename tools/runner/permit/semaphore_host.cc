@@ -84,9 +84,10 @@ WaitStep SemaphoreHostMachine::begin() {
   return options_.permit.durable || !options_.limit.empty() ? Step::read : Step::request;
 }
 
-WaitStep SemaphoreHostMachine::on_read(const Result<GetResult>& answer, bool has_session) {
+WaitStep SemaphoreHostMachine::on_read(const Result<GetResult>& response, bool has_session) {
   const Result<semaphore::Picture> picture =
-      answer ? semaphore::picture_of(semaphore::Keys(options_.name), answer->kvs) : answer.error();
+      response ? semaphore::picture_of(semaphore::Keys(options_.name), response->kvs)
+               : response.error();
   const std::optional<Error> refusal = std::exchange(limit_refusal_, std::nullopt);
   const bool is_stored = picture && picture->limit && picture->limit->mod_revision != 0;
   if (refusal && !is_stored) return fail(*refusal);

@@ -76,7 +76,7 @@ class SemaphoreHostMachine {
   // Begins an attempt with a new session. `after_outage` is true if an outage or a lost session
   // preceded the attempt. `opened_at` is when the new session was opened.
   Step start(bool after_outage, Instant opened_at);
-  Step on_read(const Result<GetResult>& answer, bool has_session);
+  Step on_read(const Result<GetResult>& response, bool has_session);
   Step on_paused(const Result<void>& paused);
   Step on_id_locked(const Result<void>& locked);
   // On success, `granted` names the process that held this durable permit before, if there was one.

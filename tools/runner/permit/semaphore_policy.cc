@@ -104,9 +104,9 @@ class SemaphorePolicy {
   Step take(Step step, Session& session, const WaitOptions& waiting) {
     switch (step) {
       case Step::read: {
-        const auto answer =
+        const auto response =
             session::read(store_, semaphore::picture_request(semaphore::Keys(options_.name)));
-        return machine_.on_read(answer, session.valid());
+        return machine_.on_read(response, session.valid());
       }
       case Step::pause:
         if (waiting.tell && machine_.obstacle() == SemaphoreHostMachine::Obstacle::own_process) {

@@ -15,7 +15,7 @@ namespace conclave::runner {
 namespace {
 
 // A choice waits for the position. If the monitor is busy for longer, priority-from is run.
-constexpr std::chrono::milliseconds kUrgentAnswerTimeout(250);
+constexpr std::chrono::milliseconds kUrgentResponseTimeout(250);
 constexpr std::chrono::seconds kFlawsInterval(5);
 
 Result<std::int64_t> number_in(const Result<std::string>& output) {
@@ -149,7 +149,7 @@ void ElectionChecks::repeat_check(const std::stop_token& stop) {
 
 void ElectionChecks::check(Watch& watch, HookReport& report, std::uint64_t& serial,
                            const std::stop_token& stop) {
-  using Health = MonitorAnswer::Health;
+  using Health = MonitorResponse::Health;
   std::unique_lock lock(mutex_);
   Round round;
   if (watch.processes.monitor) {
@@ -186,9 +186,9 @@ void ElectionChecks::repeat_ranking(ShellLine& line, bool has_monitor,
     std::stop_source round = rank_round_ = std::stop_source();
     const std::uint64_t serial = rank_serial_;
     const std::stop_callback with_thread(stop, [&round] { round.request_stop(); });
-    std::optional<MonitorAnswer> answer =
-        has_monitor ? await_answer(lock, line_ended_at, answered != serial, round.get_token())
-                    : MonitorAnswer();
+    std::optional<MonitorResponse> answer =
+        has_monitor ? await_response(lock, line_ended_at, answered != serial, round.get_token())
+                    : MonitorResponse();
     const Variables environment = variables();
     lock.unlock();
     if (round.stop_requested()) continue;
@@ -198,7 +198,7 @@ void ElectionChecks::repeat_ranking(ShellLine& line, bool has_monitor,
       if (!number && !answer) {
         // A service without a free connection answers only the monitor, which may be done by now.
         lock.lock();
-        answer = await_answer(lock, line_ended_at, /*is_urgent=*/true, round.get_token());
+        answer = await_response(lock, line_ended_at, /*is_urgent=*/true, round.get_token());
         lock.unlock();
         if (answer && answer->position) number = *answer->position;
       }
@@ -211,16 +211,16 @@ void ElectionChecks::repeat_ranking(ShellLine& line, bool has_monitor,
   }
 }
 
-std::optional<MonitorAnswer> ElectionChecks::await_answer(std::unique_lock<std::mutex>& lock,
-                                                          Instant since, bool is_urgent,
-                                                          const std::stop_token& stop) {
+std::optional<MonitorResponse> ElectionChecks::await_response(std::unique_lock<std::mutex>& lock,
+                                                              Instant since, bool is_urgent,
+                                                              const std::stop_token& stop) {
   const auto is_fresh = [&, serial = rank_serial_] {
     return unranked_ && unranked_->rank_serial == serial && unranked_->asked_at >= since;
   };
-  const bool has_answer =
-      is_urgent ? monitor_has_answered_.wait_for(lock, stop, kUrgentAnswerTimeout, is_fresh)
+  const bool has_response =
+      is_urgent ? monitor_has_answered_.wait_for(lock, stop, kUrgentResponseTimeout, is_fresh)
                 : monitor_has_answered_.wait(lock, stop, is_fresh);
-  if (!has_answer) return std::nullopt;
+  if (!has_response) return std::nullopt;
   return std::exchange(unranked_, std::nullopt).value().answer;
 }
 

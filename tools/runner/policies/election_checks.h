@@ -51,7 +51,7 @@ class ElectionChecks {
  private:
   // A monitor's answer, with the serial numbers and the time at which the question was asked.
   struct Round {
-    MonitorAnswer answer{};
+    MonitorResponse answer{};
     std::uint64_t expectation_serial = 0;
     std::uint64_t rank_serial = 0;
     Instant asked_at{};
@@ -70,8 +70,8 @@ class ElectionChecks {
   void repeat_ranking(ShellLine& line, bool has_monitor, const std::stop_token& stop);
   // Waits for the monitor's answer to a question that was asked after `since` and after the latest
   // read_rank_now(). Returns nullopt at a stop request. With `is_urgent`, it also times out.
-  std::optional<MonitorAnswer> await_answer(std::unique_lock<std::mutex>& lock, Instant since,
-                                            bool is_urgent, const std::stop_token& stop);
+  std::optional<MonitorResponse> await_response(std::unique_lock<std::mutex>& lock, Instant since,
+                                                bool is_urgent, const std::stop_token& stop);
   Variables variables() const;  // the caller must hold mutex_
 
   const ElectionRequest& request_;

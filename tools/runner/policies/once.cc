@@ -17,7 +17,7 @@ namespace conclave::runner {
 namespace {
 
 // The longest wait for others, so that its end can be represented as a time.
-constexpr std::chrono::milliseconds kLongestJobWait = std::chrono::hours(8760);
+constexpr std::chrono::milliseconds kJobWaitMax = std::chrono::hours(8760);
 // How long to try to record the end of a run while the store cannot be reached. Without the record,
 // the run counts as dead.
 constexpr std::chrono::seconds kRecordRunFor(60);
@@ -79,15 +79,15 @@ Result<Outcome> run_job_if_due(SupervisorOptions options, const std::string& nam
   // Under cron all output is sent as a mail, so a process that only stands by prints nothing there.
   const bool tells = !options.quiet && ::isatty(STDERR_FILENO) == 1;
   return supervise(options, [&](Supervisor& supervisor) -> Result<Outcome> {
-    const Duration period = std::min(job.every, kLongestJobWait);
+    const Duration period = std::min(job.every, kJobWaitMax);
     const Instant period_end = BootClock::now() + period;
     TickAnswer tick;
     const auto ask = [&](Session& session, WaitOptions waiting) -> Result<void> {
       if (!tells) waiting.tell = nullptr;
       if (waiting.only_if_free) waiting.deadline = BootClock::now();
-      Result<TickAnswer> answer = Once(session, name, job).begin(waiting.queue_options(name));
-      if (!answer) return answer.error();
-      tick = *std::move(answer);
+      Result<TickAnswer> response = Once(session, name, job).begin(waiting.queue_options(name));
+      if (!response) return response.error();
+      tick = *std::move(response);
       return {};
     };
     const auto waited = supervisor.wait("the job " + name_text(name), ask, period);

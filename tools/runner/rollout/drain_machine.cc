@@ -18,14 +18,14 @@ namespace {
 constexpr std::int64_t kDrainPageKeys = 2000;
 constexpr Duration kDrainPollInterval = std::chrono::milliseconds(250);
 constexpr Duration kDrainWatchInterval = std::chrono::seconds(1);
-constexpr Duration kLongestHandOver = std::chrono::minutes(5);
+constexpr Duration kHandOverMax = std::chrono::minutes(5);
 // A host that passes its check only after its deadline gives its instances this long to come up, or
 // the length of the deadline if that is shorter.
 constexpr Duration kOverdueGrace = std::chrono::minutes(1);
 
 // A key that is absent has no value, and its revisions are 0.
-KeyValue key_in(const TxnResult& answer, const std::string& key) {
-  for (const OpResult& result : answer.results) {
+KeyValue key_in(const TxnResult& response, const std::string& key) {
+  for (const OpResult& result : response.results) {
     for (const KeyValue& kv : std::get<GetResult>(result).kvs) {
       if (kv.key == key) return kv;
     }
@@ -33,24 +33,24 @@ KeyValue key_in(const TxnResult& answer, const std::string& key) {
   return {.key = key};
 }
 
-KeyValue instance_in(const TxnResult& answer, const registry::EntryName& name) {
-  return key_in(answer, registry::instance_key(name.service, name.id));
+KeyValue instance_in(const TxnResult& response, const registry::EntryName& name) {
+  return key_in(response, registry::instance_key(name.service, name.id));
 }
 
-std::string right_to_drain(const DrainTarget& target, bool is_read) {
+std::string permission_to_drain(const DrainTarget& target, bool is_read) {
   const registry::EntryName& name = target.instance;
   if (target.election.empty())
-    return needed_right("write", registry::instance_prefix(name.service, name.id));
+    return needed_permission("write", registry::instance_prefix(name.service, name.id));
   const election::Keys keys(target.election);
-  return is_read ? needed_right("read", keys.queue) : needed_right("write", keys.drains);
+  return is_read ? needed_permission("read", keys.queue) : needed_permission("write", keys.drains);
 }
 
 // A follower that has become the leader during the upgrade is up under another name.
-bool has_come_back(const TxnResult& answer, const registry::EntryName& name) {
-  const Result<Instance> own = registry::decode_instance(name, instance_in(answer, name));
+bool has_come_back(const TxnResult& response, const registry::EntryName& name) {
+  const Result<Instance> own = registry::decode_instance(name, instance_in(response, name));
   if (own) return own->status == InstanceStatus::up || may_stand_by(*own);
   const Result<Instance> leader =
-      registry::decode_instance(name, key_in(answer, leader_key_for(name)));
+      registry::decode_instance(name, key_in(response, leader_key_for(name)));
   return leader && leader->address == name.id;
 }
 
@@ -71,9 +71,9 @@ std::optional<rollout::Drain> drain_in(const KeyValue& override_kv, const rollou
   return std::nullopt;
 }
 
-rollout::KnownMachine drained_machine(const DrainMachine::Config& config) {
+rollout::LocatedHost drained_host(const DrainMachine::Config& config) {
   const rollout::Holder& permit = config.holder;
-  auto machine = rollout::KnownMachine::of(
+  auto machine = rollout::LocatedHost::of(
       config.host, config.host.empty() ? config.own_hosts : permit.drain_aliases,
       permit.fingerprint.empty() ? "" : config.fingerprint, permit.drain_names);
   machine.host_name = config.host_name;
@@ -81,7 +81,7 @@ rollout::KnownMachine drained_machine(const DrainMachine::Config& config) {
 }
 
 bool awaits_instances(DrainMachine::Goal goal) {
-  return goal == DrainMachine::Goal::put_back || goal == DrainMachine::Goal::put_back_now;
+  return goal == DrainMachine::Goal::put_back || goal == DrainMachine::Goal::requeue_now;
 }
 
 DrainSurvey::Wanted wanted_for(DrainMachine::Goal goal) {
@@ -97,11 +97,11 @@ DrainMachine::DrainMachine(Config config)
       drain_{.host = config_.host,
              .rollout = config_.rollout,
              .id = config_.holder.id,
-             .fingerprint = drained_machine(config_).fingerprint,
+             .fingerprint = drained_host(config_).fingerprint,
              .script = rollout::digests_of(config_.script, config_.holder.version),
              .check = rollout::digests_of(config_.check, config_.holder.version)},
       receipt_key_(rollout::Keys(config_.rollout).receipt(config_.holder.id, config_.holder.token)),
-      survey_(drain_, drained_machine(config_), wanted_for(config_.goal), config_.scope,
+      survey_(drain_, drained_host(config_), wanted_for(config_.goal), config_.scope,
               config_.awaited),
       sources_{{registry::registry_prefix(), registry::registry_prefix()},
                {std::string(roots::kElections), std::string(roots::kElections)}} {}
@@ -208,7 +208,7 @@ void DrainMachine::finish_drain(Instant now) {
   for (; config_.awaits_hand_over && settled_ < targets.size(); ++settled_) {
     const std::string& name = targets[settled_].election;
     if (name.empty() || targets[settled_].is_denied) continue;
-    if (!drained_at_ && !settled_by_) settled_by_ = now + kLongestHandOver;
+    if (!drained_at_ && !settled_by_) settled_by_ = now + kHandOverMax;
     const std::string root = election::Keys(name).root;
     return send(now, Request::election,
                 {.success = {session::read_queue(name, SortOrder::ascending, 0),
@@ -297,17 +297,17 @@ void DrainMachine::on_watch(machine::Clocks clocks, machine::WatchId id,
 }
 
 void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
-                          const Result<TxnResult>& answer) {
+                          const Result<TxnResult>& response) {
   if (has_ended_) return;
   const Request request = std::exchange(pending_, Request::none);
-  if (!answer) {
-    const Error& error = answer.error();
+  if (!response) {
+    const Error& error = response.error();
     if (error.code == Errc::permission_denied) {
       if (bears_refusal(request)) return has_ended_ ? void() : proceed(clocks.now);
       if (drains() && (request == Request::target || request == Request::write)) {
         const DrainTarget& target = survey_.targets().at(edited_);
         return end(Error{error.code, target.text() + " is not drained; " +
-                                         right_to_drain(target, request == Request::target)});
+                                         permission_to_drain(target, request == Request::target)});
       }
     }
     if (!machine::is_transient(error.code) && error.code != Errc::resource_exhausted) {
@@ -324,19 +324,19 @@ void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
     if (std::exchange(in_outage_, false)) actions_.emplace_back(Fact(machine::OutageOver{}));
   }
   if (request == Request::fence) {
-    on_fenced(*answer);
+    on_fenced(*response);
   } else if (request == Request::page) {
-    on_page(std::get<GetResult>(answer->results.at(0)));
+    on_page(std::get<GetResult>(response->results.at(0)));
   } else if (request == Request::write) {
-    if (answer->succeeded) note_edit();
+    if (response->succeeded) note_edit();
   } else if (request == Request::inheritance) {
-    if (answer->succeeded) ++inherited_;
+    if (response->succeeded) ++inherited_;
   } else if (request == Request::election) {
-    return on_election(clocks, *answer);
+    return on_election(clocks, *response);
   } else if (request == Request::leaders) {
-    return on_leaders(*answer);
+    return on_leaders(*response);
   } else {
-    return on_reading(clocks.now, request, *answer);
+    return on_reading(clocks.now, request, *response);
   }
   proceed(clocks.now);
 }
@@ -356,11 +356,12 @@ void DrainMachine::drop_source() {
       sources_.push_back({root, root});
     }
   } else if (drains() && prefix == registry::registry_prefix()) {
-    note("no instance is drained or checked; " + needed_right("read", prefix), true);
+    note("no instance is drained or checked; " + needed_permission("read", prefix), true);
   } else if (drains() && names.empty()) {
-    const std::string text = "an election would not learn of it; " + needed_right("read", prefix);
+    const std::string text =
+        "an election would not learn of it; " + needed_permission("read", prefix);
     if (precedes_command()) return end(Error{Errc::permission_denied, text});
-    lacks_right_ = true;
+    lacks_permission_ = true;
   }
 }
 
@@ -386,22 +387,22 @@ bool DrainMachine::bears_refusal(Request request) {
     const auto unknown = std::ranges::find_if(target.earlier_drains, is_of_other_rollout);
     if (unknown == target.earlier_drains.end()) return false;
     note(formatted("cannot tell whether the rollout {} still needs its drain; {}", unknown->rollout,
-                   needed_right("read", rollout::Keys(unknown->rollout).root)),
+                   needed_permission("read", rollout::Keys(unknown->rollout).root)),
          true);
     target.earlier_drains.erase(unknown);
     return true;
   }
   if (!target.is_optional && target.earlier_drains.empty()) return false;
-  const std::string right = right_to_drain(target, request == Request::target);
+  const std::string right = permission_to_drain(target, request == Request::target);
   note(target.text() + (drains() ? " is not drained; " : " stays drained; ") + right, true);
-  target.is_denied = lacks_right_ = true;
+  target.is_denied = lacks_permission_ = true;
   ++edited_;
   return true;
 }
 
-void DrainMachine::on_fenced(const TxnResult& answer) {
-  fenced_at_ = answer.succeeded ? answer.revision : 0;
-  surveyed_from_ = answer.revision;
+void DrainMachine::on_fenced(const TxnResult& response) {
+  fenced_at_ = response.succeeded ? response.revision : 0;
+  surveyed_from_ = response.revision;
   edited_ = 0;
   for (Source& source : sources_) source = {source.prefix, source.prefix};
 }
@@ -414,16 +415,16 @@ void DrainMachine::on_page(const GetResult& page) {
   source.unread_from = page.more && !page.kvs.empty() ? page.kvs.back().key + '\0' : "";
 }
 
-void DrainMachine::on_election(machine::Clocks clocks, const TxnResult& answer) {
+void DrainMachine::on_election(machine::Clocks clocks, const TxnResult& response) {
   using Kind = election::DrainVerdict::Kind;
   const DrainTarget& target = survey_.targets().at(settled_);
   const election::Keys keys(target.election);
-  const auto snapshot =
-      election::Snapshot::of(keys, answer.revision, std::get<GetResult>(answer.results.at(0)).kvs,
-                             std::get<GetResult>(answer.results.at(1)).kvs);
+  const auto snapshot = election::Snapshot::of(keys, response.revision,
+                                               std::get<GetResult>(response.results.at(0)).kvs,
+                                               std::get<GetResult>(response.results.at(1)).kvs);
   const election::DrainVerdict verdict =
       election::decide_drain_of(target.key.substr(keys.drains.size()), snapshot,
-                                snapshot.observe(snapshot.memory, clocks.wall_ms));
+                                snapshot.observe(snapshot.history, clocks.wall_ms));
   const std::string leads = "this machine leads " + target.election;
   if (verdict.kind == Kind::failed)
     return end(Error{Errc::refused, leads + ", and " + verdict.why});
@@ -441,27 +442,27 @@ void DrainMachine::on_election(machine::Clocks clocks, const TxnResult& answer) 
   proceed_at_ = clocks.now + kDrainPollInterval;
 }
 
-void DrainMachine::on_leaders(const TxnResult& answer) {
+void DrainMachine::on_leaders(const TxnResult& response) {
   for (const std::string& service : survey_.led_services()) {
     const registry::EntryName name{.service = service, .id = "leader"};
-    if (!survey_.is_own_leader(name, instance_in(answer, name))) continue;
+    if (!survey_.is_own_leader(name, instance_in(response, name))) continue;
     note(service + " is not drained, because this machine leads its election", true);
   }
   end({});
 }
 
-void DrainMachine::on_reading(Instant now, Request request, const TxnResult& answer) {
-  const auto holder = rollout::Holder::decode("", key_in(answer, drain_.permit_key()).value, 0);
+void DrainMachine::on_reading(Instant now, Request request, const TxnResult& response) {
+  const auto holder = rollout::Holder::decode("", key_in(response, drain_.permit_key()).value, 0);
   // The permit's keeper either writes the permit back, or ends this operation.
   if (needs_permit() && holder.token != config_.holder.token) {
     proceed_at_ = now + kDrainPollInterval;
     return;
   }
-  if (request == Request::other_drains) return inherit(now, answer);
-  if (request == Request::await) return await(now, answer, holder);
-  if (request == Request::target) return edit(now, answer);
+  if (request == Request::other_drains) return inherit(now, response);
+  if (request == Request::await) return await(now, response, holder);
+  if (request == Request::target) return edit(now, response);
   // A wiped store can hand out the same revision again, but its receipt has never been rewritten.
-  const KeyValue receipt = key_in(answer, receipt_key_);
+  const KeyValue receipt = key_in(response, receipt_key_);
   if (receipt.mod_revision != fenced_at_ || receipt.version == 1) fenced_at_.reset();
   if (!fenced_at_ || edited_ < survey_.targets().size()) return proceed(now);
   proceed_at_ = now + kDrainWatchInterval;
@@ -470,14 +471,14 @@ void DrainMachine::on_reading(Instant now, Request request, const TxnResult& ans
 // A permit does not tell whether the other upgrade still has a process that drains new instances,
 // so its drain is inherited in any case. That upgrade may be ending its drain right now. Rewriting
 // the key from which the drain is copied makes it look for the copy; see edit().
-void DrainMachine::inherit(Instant now, const TxnResult& answer) {
+void DrainMachine::inherit(Instant now, const TxnResult& response) {
   const DrainTarget& target = survey_.targets().at(inherited_);
-  const KeyValue stored = key_in(answer, target.key);
+  const KeyValue stored = key_in(response, target.key);
   KeyValue next = stored;
   std::set<std::string> source_keys;
   for (OtherDrain& other : survey_.drains_to_inherit(target)) {
-    if (!drain_in(key_in(answer, other.key), other.drain) || drain_in(stored, other.drain) ||
-        key_in(answer, other.drain.plan_key()).value.empty()) {
+    if (!drain_in(key_in(response, other.key), other.drain) || drain_in(stored, other.drain) ||
+        key_in(response, other.drain.plan_key()).value.empty()) {
       continue;
     }
     other.drain.is_late = true;
@@ -490,29 +491,29 @@ void DrainMachine::inherit(Instant now, const TxnResult& answer) {
   }
   Txn txn = registry::replace_override(stored, next.value);
   for (const std::string& key : source_keys) {
-    const KeyValue source = key_in(answer, key);
+    const KeyValue source = key_in(response, key);
     txn.compares.push_back(modified_at(key, source.mod_revision));
     txn.success.emplace_back(Put{.key = key, .value = source.value});
   }
   send(now, Request::inheritance, std::move(txn));
 }
 
-void DrainMachine::await(Instant now, const TxnResult& answer, const rollout::Holder& permit) {
+void DrainMachine::await(Instant now, const TxnResult& response, const rollout::Holder& permit) {
   const Duration grace =
       std::min<Duration>(kOverdueGrace, std::chrono::milliseconds(permit.timer_ms));
   const bool has_deadline = permit.deadline_ms != 0 || permit.overdue;
-  const Duration patience = permit.overdue ? grace : Duration();
+  const Duration timeout = permit.overdue ? grace : Duration();
   const Instant awaits_until =
-      awaits_until_.value_or(now + (has_deadline ? patience : kWaitWithoutDeadline));
+      awaits_until_.value_or(now + (has_deadline ? timeout : kWaitWithoutDeadline));
   awaits_until_ = awaits_until;
   const bool is_overdue = (permit.overdue || !has_deadline) && now >= awaits_until;
   const DrainTarget& target = survey_.targets().at(awaited_);
-  const std::optional<rollout::Drain> own = drain_in(key_in(answer, target.key), drain_);
+  const std::optional<rollout::Drain> own = drain_in(key_in(response, target.key), drain_);
   if (target.election.empty()) {
-    const KeyValue instance = instance_in(answer, target.instance);
-    const bool is_up = has_come_back(answer, target.instance);
+    const KeyValue instance = instance_in(response, target.instance);
+    const bool is_up = has_come_back(response, target.instance);
     // An instance that an operator has taken out of service replaces nothing, however old it is.
-    const bool is_out = is_out_by_operator(key_in(answer, target.key));
+    const bool is_out = is_out_by_operator(key_in(response, target.key));
     const bool was_up =
         (own && !own->is_late) || (!is_out && std::ranges::count(config_.awaited, target.key) > 0);
     const bool is_missed = was_up && !is_up;
@@ -559,7 +560,7 @@ bool DrainMachine::has_restarted(const KeyValue& instance) {
 
 void DrainMachine::wait_for(Instant now, const std::string& instance, bool is_overdue,
                             const char* trouble) {
-  if (config_.goal == Goal::put_back_now) {
+  if (config_.goal == Goal::requeue_now) {
     return end(Error{Errc::refused, "its instance " + instance + " is not up"});
   }
   if (is_overdue) {
@@ -579,13 +580,14 @@ void DrainMachine::await_again(Instant now) {
   proceed_at_ = now + kDrainPollInterval;
 }
 
-void DrainMachine::edit(Instant now, const TxnResult& answer) {
+void DrainMachine::edit(Instant now, const TxnResult& response) {
   const DrainTarget& target = survey_.targets().at(edited_);
-  const KeyValue stored = key_in(answer, target.key);
+  const KeyValue stored = key_in(response, target.key);
   std::vector<Compare> compares{
-      modified_at(receipt_key_, key_in(answer, receipt_key_).mod_revision)};
-  new_value_ = drains() ? drained_value(target, stored) : restored_value(target, answer, compares);
-  has_instance_ = !instance_in(answer, target.instance).value.empty();
+      modified_at(receipt_key_, key_in(response, receipt_key_).mod_revision)};
+  new_value_ =
+      drains() ? drained_value(target, stored) : restored_value(target, response, compares);
+  has_instance_ = !instance_in(response, target.instance).value.empty();
   if (new_value_ == stored.value) {
     note_edit();
     return proceed(now);
@@ -615,20 +617,20 @@ std::string DrainMachine::drained_value(const DrainTarget& target, const KeyValu
 }
 
 // Adds the compares which hold as long as no other upgrade begins under a drain that is ended.
-std::string DrainMachine::restored_value(const DrainTarget& target, const TxnResult& answer,
+std::string DrainMachine::restored_value(const DrainTarget& target, const TxnResult& response,
                                          std::vector<Compare>& compares) const {
-  KeyValue stored = key_in(answer, target.key);
+  KeyValue stored = key_in(response, target.key);
   stored.value = rollout::without_drain(stored, drain_);
   if (!config_.is_proven) return stored.value;
   for (const rollout::Drain& drain : target.earlier_drains) {
-    const KeyValue permit = key_in(answer, drain.permit_key());
+    const KeyValue permit = key_in(response, drain.permit_key());
     if (drain.is_attended(permit)) continue;
     if (drain.rollout != drain_.rollout) {
-      const KeyValue plan = key_in(answer, drain.plan_key());
+      const KeyValue plan = key_in(response, drain.plan_key());
       // A standing plan installs nothing, so its success repairs nothing.
       const bool is_replaced =
           !config_.holder.version.empty() &&
-          rollout::has_replaced(key_in(answer, drain_.plan_key()), config_.holder.round, plan,
+          rollout::has_replaced(key_in(response, drain_.plan_key()), config_.holder.round, plan,
                                 drain.is_same_work(plan, drain_, config_.holder.version));
       if (!plan.value.empty() && !is_replaced) continue;
       compares.push_back(modified_at(plan.key, plan.mod_revision));

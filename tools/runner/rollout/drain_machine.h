@@ -54,7 +54,7 @@ class DrainMachine {
     undo,      // ends the drain at once, and needs no permit
     keep,      // drains new instances, and rewrites drains that the store has lost; see keeper()
     // Ends the drain without a permit. It fails instead of waiting if an instance is not up.
-    put_back_now,
+    requeue_now,
   };
   using ListenersAt = std::function<std::set<std::string>(const std::string& address)>;
   struct Config {
@@ -106,7 +106,7 @@ class DrainMachine {
 
   void start(machine::Clocks clocks) { proceed(clocks.now); }
   void give_up(machine::Clocks clocks, bool cancelled);
-  void on_txn(machine::Clocks clocks, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_txn(machine::Clocks clocks, std::uint64_t request, const Result<TxnResult>& response);
   void on_watch(machine::Clocks clocks, machine::WatchId id, const WatchNotice& notice);
   void on_timer(machine::Clocks clocks);
 
@@ -121,7 +121,7 @@ class DrainMachine {
   // After `put_back`, returns the override keys of the drained instances that are up again.
   const std::vector<std::string>& returned_instances() const { return returned_; }
   // Returns whether a target was skipped because the user lacks a permission.
-  bool lacks_right() const { return lacks_right_; }
+  bool lacks_permission() const { return lacks_permission_; }
 
  private:
   enum class Request : std::uint8_t {
@@ -160,20 +160,20 @@ class DrainMachine {
   void watch_sources();
   void drop_source();
   bool bears_refusal(Request request);
-  void on_fenced(const TxnResult& answer);
+  void on_fenced(const TxnResult& response);
   void on_page(const GetResult& page);
-  void on_election(machine::Clocks clocks, const TxnResult& answer);
-  void on_leaders(const TxnResult& answer);
-  void on_reading(Instant now, Request request, const TxnResult& answer);
-  void inherit(Instant now, const TxnResult& answer);
-  void await(Instant now, const TxnResult& answer, const rollout::Holder& permit);
+  void on_election(machine::Clocks clocks, const TxnResult& response);
+  void on_leaders(const TxnResult& response);
+  void on_reading(Instant now, Request request, const TxnResult& response);
+  void inherit(Instant now, const TxnResult& response);
+  void await(Instant now, const TxnResult& response, const rollout::Holder& permit);
   bool has_restarted(const KeyValue& instance);
   void wait_for(Instant now, const std::string& instance, bool is_overdue,
                 const char* trouble = "was not up");
   void await_again(Instant now);
-  void edit(Instant now, const TxnResult& answer);
+  void edit(Instant now, const TxnResult& response);
   std::string drained_value(const DrainTarget& target, const KeyValue& stored) const;
-  std::string restored_value(const DrainTarget& target, const TxnResult& answer,
+  std::string restored_value(const DrainTarget& target, const TxnResult& response,
                              std::vector<Compare>& compares) const;
   void note_edit();
   void note(std::string text, bool is_warning = false);
@@ -183,7 +183,7 @@ class DrainMachine {
     return config_.goal == Goal::drain && config_.awaits_hand_over && !config_.has_begun;
   }
   bool needs_permit() const {
-    return config_.goal != Goal::undo && config_.goal != Goal::put_back_now;
+    return config_.goal != Goal::undo && config_.goal != Goal::requeue_now;
   }
 
   Config config_;
@@ -219,7 +219,7 @@ class DrainMachine {
   bool has_instance_ = false;
   std::vector<std::string> changed_{};
   std::set<std::string> notes_{};
-  bool lacks_right_ = false;
+  bool lacks_permission_ = false;
   bool has_ended_ = false;
   bool in_outage_ = false;
   Backoff backoff_ = machine::kRetryBackoff;

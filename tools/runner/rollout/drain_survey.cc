@@ -46,7 +46,7 @@ bool DrainScope::covers(const std::string& service) const {
   return !is_off && (services.empty() || std::ranges::any_of(services, names_it));
 }
 
-DrainSurvey::DrainSurvey(rollout::Drain drain, rollout::KnownMachine machine, Wanted wanted,
+DrainSurvey::DrainSurvey(rollout::Drain drain, rollout::LocatedHost machine, Wanted wanted,
                          DrainScope scope, std::vector<std::string> awaited)
     : drain_(std::move(drain)),
       machine_(std::move(machine)),
@@ -251,8 +251,7 @@ void DrainSurvey::end_first_pass(bool has_begun) {
 
 // Machines behind different routers may have the same address. So the address of a drain decides
 // alone only if the drain or this machine has no fingerprint.
-bool DrainSurvey::is_drain_of_machine(const rollout::Drain& drain,
-                                      const DrainTarget& target) const {
+bool DrainSurvey::is_drain_of_host(const rollout::Drain& drain, const DrainTarget& target) const {
   if (std::ranges::count(targets_, target.key, &DrainTarget::key) > 0) return true;
   if (own_drains_.contains(target.key)) return true;
   return std::ranges::count(machine_.hosts, drain.host) > 0 &&
@@ -272,7 +271,7 @@ void DrainSurvey::take_drains(DrainTarget target, const KeyValue& kv) {
     shared_drains_[target.key] = drains;
   }
   for (const rollout::Drain& drain : drains) {
-    if (drain.is_same_run(drain_) || !is_drain_of_machine(drain, target)) continue;
+    if (drain.is_same_run(drain_) || !is_drain_of_host(drain, target)) continue;
     if (wanted_ == Wanted::all_drains) target.earlier_drains.push_back(drain);
     if (drain.rollout == drain_.rollout || !target.election.empty()) continue;
     std::erase_if(other_drains_, [&](const OtherDrain& known) {

@@ -62,7 +62,7 @@ class DrainSurvey {
     all_drains,  // the targets that any run has drained on the machine, and its other instances
   };
 
-  DrainSurvey(rollout::Drain drain, rollout::KnownMachine machine, Wanted wanted,
+  DrainSurvey(rollout::Drain drain, rollout::LocatedHost machine, Wanted wanted,
               DrainScope scope = {}, std::vector<std::string> awaited = {});
 
   // These return whether the registry entry belongs to an ordinary instance, or to a leader, on
@@ -104,13 +104,13 @@ class DrainSurvey {
   bool spares(const DrainTarget& target) const;
   void add_namesakes();
   void mark_newcomers(bool has_begun);
-  bool is_drain_of_machine(const rollout::Drain& drain, const DrainTarget& target) const;
+  bool is_drain_of_host(const rollout::Drain& drain, const DrainTarget& target) const;
   bool is_outdated(const OtherDrain& other) const;
   void take_drains(DrainTarget target, const KeyValue& kv);
   void add(DrainTarget target);
 
   rollout::Drain drain_;
-  rollout::KnownMachine machine_;
+  rollout::LocatedHost machine_;
   Wanted wanted_;
   DrainScope scope_;
   std::vector<std::string> awaited_;  // the keys of the undrained instances that must come back up

@@ -15,7 +15,7 @@ namespace {
 // By the key of their drain.
 using GroupEntries = std::map<std::string, const election::Entry*>;
 
-bool is_dependable(const election::Entry& entry, const election::Memory& memory) {
+bool is_dependable(const election::Entry& entry, const election::History& history) {
   using election::Reason;
   const bool is_fit = entry.reason == Reason::none || entry.reason == Reason::never_leads ||
                       entry.reason == Reason::paused;
@@ -23,14 +23,14 @@ bool is_dependable(const election::Entry& entry, const election::Memory& memory)
   // fallen looks the same, and waiting is the safe choice.
   const bool may_lack_data =
       entry.has_fallen_position() || (entry.position && entry.reading.is_missing);
-  if (memory.pause && may_lack_data) return false;
+  if (history.pause && may_lack_data) return false;
   return is_fit && !entry.follow_runs() && !entry.follow_fails() &&
          !entry.notes.cannot_reach_leader && entry.notes.check_error.empty() &&
-         has_followed_last_term(memory, entry);
+         has_followed_last_term(history, entry);
 }
 
 void name_members(rollout::Group& group, const GroupEntries& entries,
-                  const rollout::KnownMachine& machine) {
+                  const rollout::LocatedHost& machine) {
   std::map<std::string, int> uses;
   for (const auto& [key, entry] : entries) ++uses[entry->process.label];
   std::vector<rollout::Match> matches;
@@ -56,7 +56,7 @@ rollout::Location location_of(const election::Entry& entry, bool is_shared) {
 }
 
 rollout::Group election_group(const std::string& name, const std::vector<KeyValue>& kvs,
-                              const rollout::KnownMachine& machine) {
+                              const rollout::LocatedHost& machine) {
   const election::Keys keys(name);
   const auto snapshot = election::Snapshot::of(keys, 0, {}, kvs);
   GroupEntries running;
@@ -68,9 +68,9 @@ rollout::Group election_group(const std::string& name, const std::vector<KeyValu
   for (const auto& [id, record] : snapshot.records) entries.emplace(keys.drain(record), &record);
   const auto ready = std::ranges::find(kvs, keys.ready, &KeyValue::key);
   const auto leader = ready == kvs.end() ? std::nullopt : election::Signal::decode(ready->value);
-  const election::Term* paused = snapshot.memory.paused_term();
+  const election::Term* paused = snapshot.history.paused_term();
 
-  rollout::Group group{.election = name, .is_paused = snapshot.memory.pause.has_value()};
+  rollout::Group group{.election = name, .is_paused = snapshot.history.pause.has_value()};
   name_members(group, entries, machine);
   auto member = group.members.begin();
   for (const auto& [key, entry] : entries) {
@@ -78,10 +78,11 @@ rollout::Group election_group(const std::string& name, const std::vector<KeyValu
                     (paused != nullptr && paused->candidate == entry->candidate);
     member->is_down =
         !member->leads && (!running.contains(key) || entry->reason == election::Reason::unhealthy);
-    member->is_healthy = running.contains(key) && is_dependable(*entry, snapshot.memory);
+    member->is_healthy = running.contains(key) && is_dependable(*entry, snapshot.history);
     member->is_drained = !member->leads && snapshot.drain_of(*entry) != nullptr;
     member->keeps_lost_data = std::ranges::any_of(running, [&, keeper = entry](const auto& other) {
-      return has_lost_data_of(election::Occasion::upgrade, snapshot.memory, *other.second, *keeper);
+      return has_lost_data_of(election::Occasion::upgrade, snapshot.history, *other.second,
+                              *keeper);
     });
     member->may_lead = can_lead(snapshot, *entry, election::When::ever);
     group.has_positions = group.has_positions || (entry->settings.rank_changes && entry->position);

@@ -14,6 +14,6 @@ rollout::Location location_of(const election::Entry& entry, bool is_shared);
 
 // Returns an election's candidates as a rollout group. `kvs` are the keys below the election root.
 rollout::Group election_group(const std::string& name, const std::vector<KeyValue>& kvs,
-                              const rollout::KnownMachine& machine);
+                              const rollout::LocatedHost& machine);
 
 }  // namespace conclave::runner

@@ -23,7 +23,7 @@ namespace conclave::runner {
 namespace {
 
 using rollout::Group;
-using rollout::KnownMachine;
+using rollout::LocatedHost;
 using std::ranges::contains;
 
 constexpr std::int64_t kElectionPageKeys = 2000;
@@ -32,9 +32,9 @@ class GroupSurveyor {
  public:
   GroupSurveyor(Client& client, const RolloutHostOptions& host, std::stop_token stop)
       : client_(client), host_(host), stop_(std::move(stop)) {
-    whole_machine_ =
-        KnownMachine::of(host.request.drain_host, own_hosts_, own_fingerprint(), own_containers());
-    whole_machine_.host_name = host.host_name;
+    whole_host_ =
+        LocatedHost::of(host.request.drain_host, own_hosts_, own_fingerprint(), own_containers());
+    whole_host_.host_name = host.host_name;
   }
 
   Result<rollout::GroupSurvey> other_plans() {
@@ -70,7 +70,7 @@ class GroupSurveyor {
     for (const Group& group : survey_.groups) {
       if (group.cannot_spare_host()) warn_of_outage(group.text());
     }
-    for (const std::string& name : unread) name_missing_right(name);
+    for (const std::string& name : unread) name_missing_permission(name);
     return survey_;
   }
 
@@ -102,7 +102,7 @@ class GroupSurveyor {
 
   Result<void> read_groups(bool with_health) {
     survey_.groups.clear();
-    const Result<void> read = survey_members(client_, whole_machine_, with_health, stop_, survey_);
+    const Result<void> read = survey_members(client_, whole_host_, with_health, stop_, survey_);
     return read ? read_elections() : read;
   }
 
@@ -145,7 +145,7 @@ class GroupSurveyor {
 
   Result<void> read_own_runs() {
     for (const rollout::Holder& permit : survey_.other_permits) {
-      if (!rollout::is_for_same_machine(permit, host_.request)) continue;
+      if (!rollout::is_for_same_host(permit, host_.request)) continue;
       rollout::OtherRun& run = survey_.own_runs.emplace_back(rollout::OtherRun{permit});
       const auto read = session::read(
           client_, {.key = rollout::Keys::of(rollout::Keys(permit.rollout).reports, permit.id)});
@@ -184,7 +184,7 @@ class GroupSurveyor {
           return true;
         });
     if (!read) return read;
-    KnownMachine machine = whole_machine_;
+    LocatedHost machine = whole_host_;
     // A --drain-host that is not among the machine's addresses may stand for a part of it, such as
     // a container. The drain then moves no other candidate, so no other one counts here.
     if (drains() && !host_.drains_own_hosts && !contains(own_hosts_, machine.hosts.at(0))) {
@@ -196,7 +196,7 @@ class GroupSurveyor {
       for (const KeyValue& kv : kvs) {
         if (!drains() || !kv.key.starts_with(election::Keys(name).drains)) continue;
         for (rollout::Drain& drain : rollout::drains_in(kv)) {
-          if (rollout::is_of_machine(survey_.machine, drain.host, drain.fingerprint))
+          if (rollout::is_of_host(survey_.machine, drain.host, drain.fingerprint))
             survey_.own_drains.push_back(std::move(drain));
         }
       }
@@ -212,22 +212,22 @@ class GroupSurveyor {
     const rollout::Location location = location_of(entry, /*is_shared=*/false);
     const std::string& name = location.host;
     // A VALUE without a port need not be a name at all.
-    if (!location.host_name.empty() || contains(whole_machine_.hosts, name)) return;
-    const auto is_own = [this](const auto& host) { return contains(whole_machine_.hosts, host); };
+    if (!location.host_name.empty() || contains(whole_host_.hosts, name)) return;
+    const auto is_own = [this](const auto& host) { return contains(whole_host_.hosts, host); };
     const std::vector<std::string> hosts = with_addresses(name);
     if (std::ranges::none_of(hosts, is_own)) return;
-    whole_machine_.hosts.push_back(name);
+    whole_host_.hosts.push_back(name);
     // A name with further addresses may stand for the instances of other machines too.
     if (!host_.drains_own_hosts || !std::ranges::all_of(hosts, is_own)) return;
     // Only a candidate in a container needs an alias to be drained.
-    const bool is_from_here = entry.fingerprint == whole_machine_.fingerprint;
+    const bool is_from_here = entry.fingerprint == whole_host_.fingerprint;
     (is_from_here ? survey_.shared_names : survey_.aliases).push_back(name);
   }
 
   // A drain shows that another rollout exists, even if the user may not read that rollout.
-  void name_missing_right(const std::string& name) {
+  void name_missing_permission(const std::string& name) {
     survey_.warnings.push_back("to wait for the permits of the rollout " + name + ", " +
-                               needed_right("read", rollout::Keys(name).root));
+                               needed_permission("read", rollout::Keys(name).root));
   }
 
   Client& client_;
@@ -236,7 +236,7 @@ class GroupSurveyor {
   const std::vector<std::string> own_hosts_ = own_hosts();
   // A reboot takes everything on the machine down. So for the cluster and the elections, the
   // machine has all its addresses, also if the host drains only one of them, or nothing.
-  KnownMachine whole_machine_{};
+  LocatedHost whole_host_{};
   std::vector<std::string> read_rollouts_{host_.rollout};
   std::map<std::string, KeyValue> plans_{};  // by rollout, as far as they were needed
   rollout::GroupSurvey survey_{};

@@ -56,7 +56,7 @@ std::vector<std::string> hosts_of_member(const etcdserverpb::Member& member, boo
 
 class MemberSurveyor {
  public:
-  MemberSurveyor(Client& client, const rollout::KnownMachine& machine, std::stop_token stop,
+  MemberSurveyor(Client& client, const rollout::LocatedHost& machine, std::stop_token stop,
                  etcdserverpb::MemberListResponse list)
       : client_(client), machine_(machine), stop_(std::move(stop)), list_(std::move(list)) {
     for (const etcdserverpb::Member& member : list_.members()) {
@@ -148,9 +148,9 @@ class MemberSurveyor {
       return inspect::read_fingerprints(client_, list_.header().cluster_id(), endpoints,
                                         {kFingerprintTimeout, stop_});
     };
-    const auto on_own_network = [this](const std::map<std::uint64_t, std::string>& answers) {
+    const auto on_own_network = [this](const std::map<std::uint64_t, std::string>& responses) {
       std::vector<std::uint64_t> ids;
-      for (const auto& [id, fingerprint] : answers) {
+      for (const auto& [id, fingerprint] : responses) {
         if (rollout::is_same_network(fingerprint, machine_.fingerprint)) ids.push_back(id);
       }
       return ids;
@@ -171,7 +171,7 @@ class MemberSurveyor {
   std::vector<Match> identify_members(bool asks) {
     const std::vector<std::uint64_t> own = asks ? ask_members() : std::vector<std::uint64_t>();
     may_run_member_ = asks && own.empty();
-    const rollout::KnownMachine named{.host_name = rollout::first_label(machine_.host_name)};
+    const rollout::LocatedHost named{.host_name = rollout::first_label(machine_.host_name)};
     std::vector<Match> matches;
     for (std::size_t i = 0; i < ids_.size(); ++i) {
       const rollout::Location location{.host_name = rollout::first_label(group_.members[i].name)};
@@ -201,7 +201,7 @@ class MemberSurveyor {
   }
 
   Client& client_;
-  const rollout::KnownMachine& machine_;
+  const rollout::LocatedHost& machine_;
   std::stop_token stop_;
   const etcdserverpb::MemberListResponse list_;
   rollout::Group group_{};
@@ -212,7 +212,7 @@ class MemberSurveyor {
 
 }  // namespace
 
-Result<void> survey_members(Client& client, const rollout::KnownMachine& machine, bool with_health,
+Result<void> survey_members(Client& client, const rollout::LocatedHost& machine, bool with_health,
                             const std::stop_token& stop, rollout::GroupSurvey& survey) {
   auto list = client::call<api::MemberListCall>(client, {}, {.stop = stop});
   if (!list) return machine::is_transient(list.error().code) ? list.error() : Result<void>();

@@ -19,12 +19,12 @@ constexpr std::int64_t kServicePageKeys = 200;
 constexpr std::size_t kComparesPerRequest = 100;
 constexpr std::chrono::seconds kRecentScan(10);
 // A host without a name server must not block the hosts behind it for ever.
-constexpr int kMostFailedLookups = 2;
+constexpr int kFailedLookupsMax = 2;
 
 rollout::LocalFacts local_facts_of(const RolloutHostOptions& host) {
   const RolloutRequest& request = host.request;
   const bool drains = !request.drain_host.empty();
-  rollout::LocalFacts facts{.machine = rollout::KnownMachine::of(
+  rollout::LocalFacts facts{.machine = rollout::LocatedHost::of(
                                 request.drain_host, drains ? request.drain_aliases : own_hosts(),
                                 request.fingerprint, request.drain_names)};
   // --drain-host alone stands for one address, and for no other name.
@@ -37,8 +37,8 @@ rollout::LocalFacts local_facts_of(const RolloutHostOptions& host) {
 
 // `kvs` are the machine's instances and all overrides, sorted. An override written together
 // with one of the machine's `drains` is taken for the machine's, since its instance may be gone.
-std::vector<conclave::Compare> compares_of_machine(const std::vector<KeyValue>& kvs,
-                                                   const std::vector<rollout::Drain>& drains) {
+std::vector<conclave::Compare> compares_of_host(const std::vector<KeyValue>& kvs,
+                                                const std::vector<rollout::Drain>& drains) {
   std::vector<conclave::Compare> compares;
   for (const KeyValue& kv : kvs) {
     const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
@@ -93,9 +93,9 @@ Result<void> RegistrySurveyor::scan(Store& store, const RolloutHostOptions& host
   std::ranges::copy(next.names.instances, std::back_inserter(kvs));
   std::ranges::sort(kvs, {}, &KeyValue::key);
   rollout::service_groups(kvs, next.names.machine, &next.own_drains);
-  next.unchanged = compares_of_machine(kvs, next.own_drains);
+  next.unchanged = compares_of_host(kvs, next.own_drains);
   if (const std::optional<Error> error = std::exchange(lookup_error_, std::nullopt)) {
-    if (drains && ++failed_lookups_ <= kMostFailedLookups) return *error;
+    if (drains && ++failed_lookups_ <= kFailedLookupsMax) return *error;
     next.names.warnings.push_back(error->message);
   }
   next.ended_at = BootClock::now();
@@ -134,8 +134,8 @@ bool RegistrySurveyor::is_scan_enough_for_poll(Store& store) const {
   for (const conclave::Compare& compare : all) {
     txn.compares.push_back(compare);
     if (txn.compares.size() < kComparesPerRequest && &compare != &all.back()) continue;
-    const Result<TxnResult> answer = session::commit(store, std::exchange(txn, {}));
-    if (!answer || !answer->succeeded) return false;
+    const Result<TxnResult> response = session::commit(store, std::exchange(txn, {}));
+    if (!response || !response->succeeded) return false;
   }
   return true;
 }

@@ -20,7 +20,7 @@ namespace {
 // Under `set -x`, a shell prints each command with its passwords filled in, and other hosts can
 // read what this host stores. A long output may begin in the middle of such a line.
 std::string without_trace(std::string_view output) {
-  if (output.size() >= 2 * kLargestOutput && output.contains('\n'))
+  if (output.size() >= 2 * kOutputMax && output.contains('\n'))
     output.remove_prefix(output.find('\n') + 1);
   std::string kept;
   while (!output.empty()) {
@@ -39,7 +39,7 @@ constexpr const char* kRecheckNeedsUntil = "the plan has --recheck, so this host
 constexpr const char* kSameBootReason =
     "its reboots have not changed its boot id; in a container, give --boot-id-file";
 // A command that reboots or crashes the machine would otherwise do so at every boot.
-constexpr std::int64_t kMostStartsWithoutCheckpoint = 5;
+constexpr std::int64_t kStartsWithoutCheckpointMax = 5;
 
 bool is_unfinished_here(const RolloutRun& run, const std::string& machine) {
   return run.phase != RunPhase::ended && is_same_but_for_host_name(run.machine_id, machine);
@@ -232,31 +232,31 @@ HostStep RolloutHostMachine::on_condition(const std::string& failure, int signal
   return postpone(signal != 0 ? "interrupted before it began" : declined_);
 }
 
-HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer, int signal) {
+HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& response, int signal) {
   has_asked_ = true;
-  if (answer ? !answer->permit : !machine::is_transient(answer.error().code))
+  if (response ? !response->permit : !machine::is_transient(response.error().code))
     files_.close_request();
-  if (!answer || !answer->is_due) declined_.clear();
+  if (!response || !response->is_due) declined_.clear();
   if (!declined_.empty()) {
     ports_.tell(declined_);
     return exit(Outcome{.status = kNotNowStatus, .signal = signal});
   }
-  if (answer && answer->permit && answer->done_as_other_machine) {
+  if (response && response->permit && response->done_as_other_host) {
     ports_.tell(
         options_.request.id +
         " was done, but runs again as a new machine: its /etc/machine-id has changed, or it "
         "has none and its --state-dir is new");
   }
-  if (answer && answer->permit) return begin(answer->permit.value(), signal);
+  if (response && response->permit) return begin(response->permit.value(), signal);
   if (signal != 0) return exit(Outcome{.signal = signal});
-  if (!answer) return exit(answer.error());
+  if (!response) return exit(response.error());
   if (options_.resume_only) return exit(Outcome{});
-  if (answer->recheck != 0) {
+  if (response->recheck != 0) {
     if (!options_.has_check) return exit(Error{Errc::refused, kRecheckNeedsUntil});
-    recheck_ticket_ = answer->recheck;
+    recheck_ticket_ = response->recheck;
     return Step::recheck;
   }
-  const RolloutRefusal& refusal = answer->refusal;
+  const RolloutRefusal& refusal = response->refusal;
   if (!refusal.is_final()) {
     ports_.tell("not admitted: " + refusal.text);
     return exit(Outcome{.status = options_.timeout_status});
@@ -265,7 +265,7 @@ HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer
     return exit(Error{Errc::refused, refusal.text});
   }
   if (!has_worked_) ports_.tell(refusal.text);
-  if (!has_worked_ && answer->done_as_other_machine) {
+  if (!has_worked_ && response->done_as_other_host) {
     ports_.tell(
         "that run had another state directory or host name; if this machine was re-imaged, run: " +
         advised_command("rollout retry", {options_.rollout, options_.request.id}));
@@ -300,7 +300,7 @@ HostStep RolloutHostMachine::begin(const RolloutPermit& given, int signal) {
   run_.reboots_if_needed = options_.reboots_if_needed;
   is_permit_confirmed_ = true;
   plan_ = permit().plan;
-  was_reinstated_ = has_drained_ = has_tried_undo_ = has_put_back_ = false;
+  was_reinstated_ = has_drained_ = has_tried_undo_ = has_requeued_ = false;
   stop_.clear();
   options_.request.rechecked.reset();
   if (signal != 0) outcome_.emplace(Outcome{.signal = signal});
@@ -338,7 +338,7 @@ HostStep RolloutHostMachine::work() {
     const Result<bool> checkpoint = has_checkpoint();
     if (!checkpoint) return exit(checkpoint.error());
     if (const std::string why = why_not_to_begin(*checkpoint); !why.empty()) return give_back(why);
-    if (run_.starts >= kMostStartsWithoutCheckpoint && !*checkpoint) {
+    if (run_.starts >= kStartsWithoutCheckpointMax && !*checkpoint) {
       run_.break_off("its command was interrupted again and again; if it reboots, give --reboot");
       return record();
     }
@@ -371,10 +371,10 @@ HostStep RolloutHostMachine::work() {
   return run_.phase == RunPhase::checking ? Step::settle : end_work(false);
 }
 
-void RolloutHostMachine::on_drain_fact(const DrainMachine::Fact& fact) {
-  if (const auto* note = std::get_if<DrainMachine::Note>(&fact)) {
+void RolloutHostMachine::on_drain_event(const DrainMachine::Fact& event) {
+  if (const auto* note = std::get_if<DrainMachine::Note>(&event)) {
     (note->is_warning ? ports_.warn : ports_.tell)(printable(note->text));
-  } else if (std::holds_alternative<DrainMachine::FoundInService>(fact) &&
+  } else if (std::holds_alternative<DrainMachine::FoundInService>(event) &&
              run_.phase == RunPhase::working && run_.starts == 0) {
     run_.may_undo_drain = true;
     save_or_warn();
@@ -407,7 +407,7 @@ HostStep RolloutHostMachine::on_drained(const Result<void>& drained, int signal,
 void RolloutHostMachine::tell_of_drain() {
   const std::string instances = drainer_->instances();
   if (!instances.empty()) ports_.tell("drained " + instances);
-  if (drainer_->lacks_right()) {
+  if (drainer_->lacks_permission()) {
     run_.warn(
         "it was not fully drained and protected, because its user lacks a right that its log "
         "names");
@@ -438,7 +438,7 @@ HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome
   }
   save_or_warn();
   if (run_.phase == RunPhase::checking) {
-    const bool would_wait = has_to_put_back() || options_.has_check || options_.has_settle_time;
+    const bool would_wait = has_to_requeue() || options_.has_check || options_.has_settle_time;
     if (late_signal_ == 0 || !would_wait) return Step::settle;
     return on_settled(Settled::interrupted, late_signal_, lost);
   }
@@ -479,7 +479,7 @@ HostStep RolloutHostMachine::on_reboot(Reboot reboot, int signal, bool lost) {
 }
 
 HostStep RolloutHostMachine::on_settled(Settled settled, int signal, bool lost) {
-  if (settled == Settled::yes && has_to_put_back()) return Step::put_back;
+  if (settled == Settled::yes && has_to_requeue()) return Step::put_back;
   run_.end_check(settled);
   outcome_.emplace(Outcome{.signal = signal});
   if (settled == Settled::check_cannot_run) {
@@ -490,10 +490,10 @@ HostStep RolloutHostMachine::on_settled(Settled settled, int signal, bool lost) 
   return end_work(lost);
 }
 
-HostStep RolloutHostMachine::on_put_back(const Result<void>& done, int signal, bool lost) {
+HostStep RolloutHostMachine::on_requeue(const Result<void>& done, int signal, bool lost) {
   outcome_.emplace(Outcome{.signal = signal});
   if (done) {
-    const bool is_first = !std::exchange(has_put_back_, true);
+    const bool is_first = !std::exchange(has_requeued_, true);
     run_.is_drained = run_.is_drained && drain_host().empty();
     run_.awaited.clear();
     const std::string instances = drainer_->instances();
@@ -574,7 +574,7 @@ HostStep RolloutHostMachine::on_recorded(const Result<void>& recorded, int signa
   const bool is_success = result.kind == RolloutResult::Kind::success;
   // A store that lacked the success may have been restored to a time when the host was drained.
   if (recorded && is_success && signal == 0 && keeper_ && keeper_->has_sent_result() &&
-      !drain_host().empty() && !std::exchange(has_put_back_, true)) {
+      !drain_host().empty() && !std::exchange(has_requeued_, true)) {
     return Step::undo_drain;
   }
   const bool is_over = recorded || recorded.error().code == Errc::not_held;
@@ -658,7 +658,7 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goa
       DrainMachine::Config{.rollout = options_.rollout,
                            .holder = permit().holder,
                            .host = drain_host(),
-                           .goal = ends_left_drain_ ? DrainMachine::Goal::put_back_now : goal,
+                           .goal = ends_left_drain_ ? DrainMachine::Goal::requeue_now : goal,
                            .drain_time = waits ? Duration(options_.drain_time) : Duration(),
                            .is_proven = options_.has_check && !scope.is_off,
                            .awaits_hand_over = waits,
@@ -675,7 +675,7 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goa
                            .own_hosts = options_.own_hosts,
                            .is_host_foreign = options_.is_drain_host_foreign,
                            .listeners_at = options_.listeners_at,
-                           .is_in_service = has_put_back_});
+                           .is_in_service = has_requeued_});
   return drainer_;
 }
 

@@ -78,7 +78,7 @@ class RolloutHostMachine {
     drain,           // on_drained(): run drainer(), while a keeper keeps the permit
     run_command,     // on_command_end(): run COMMAND, while a keeper keeps the permit
     settle,          // on_settled(): wait for --until or --settle, while keeping the permit
-    put_back,        // on_put_back(): run drainer(), while a keeper keeps the permit
+    put_back,        // on_requeue(): run drainer(), while a keeper keeps the permit
     undo_drain,      // on_drain_undone(): run drainer()
     recheck,         // on_rechecked(): run --until once
     record,          // on_recorded(): run keeper() with the goal `record`
@@ -98,21 +98,21 @@ class RolloutHostMachine {
   RolloutHostMachine(Host host, RolloutHostOptions options, std::string boot_id);
 
   Step start(const std::optional<RolloutRun>& saved);
-  Step on_admission(const Result<RolloutAdmission>& answer, int signal);
+  Step on_admission(const Result<RolloutAdmission>& response, int signal);
   Step on_confirmed(const Result<void>& held, int signal);
   // Call this instead of on_confirmed() if the permit is held and needs_survey() is true. The run
   // releases its permit if another plan forbids the reboot, or if the survey has failed.
   Step on_surveyed(const Result<rollout::GroupSurvey>& survey);
   // Use this instead of on_confirmed() if --timeout passes while must_await() is true.
   Step on_blocked();
-  void on_drain_fact(const DrainMachine::Fact& fact);
+  void on_drain_event(const DrainMachine::Fact& event);
   Step on_drained(const Result<void>& drained, int signal, bool lost);
   // `outcome` is the exit status that follows from the command's end alone. `lost` is true if the
   // keeper has found that the permit was revoked. The command has written the rest.
   Step on_command_end(const CommandEnd& end, const Outcome& outcome, bool lost,
                       std::string_view output = {}, const std::vector<std::string>& warnings = {});
   Step on_settled(Settled settled, int signal, bool lost);
-  Step on_put_back(const Result<void>& done, int signal, bool lost);
+  Step on_requeue(const Result<void>& done, int signal, bool lost);
   Step on_drain_undone(const Result<void>& done, int signal);
   // `failure` says why --until or --only-if has failed, and is empty if that command has passed.
   Step on_rechecked(std::string failure, int signal);
@@ -167,7 +167,7 @@ class RolloutHostMachine {
   std::string why_not_to_begin(bool has_checkpoint) const;
   bool may_owe_recheck() const;
   bool has_left_drain() const;
-  bool has_to_put_back() const { return !drain_host().empty() || !run_.awaited.empty(); }
+  bool has_to_requeue() const { return !drain_host().empty() || !run_.awaited.empty(); }
   Result<bool> has_checkpoint() const;
   void save_or_warn();
   void tell_of_drain();
@@ -207,7 +207,7 @@ class RolloutHostMachine {
   bool has_tried_undo_ = false;
   bool has_checked_left_drain_ = false;
   bool ends_left_drain_ = false;  // true if the current `undo_drain` ends an earlier run's drain
-  bool has_put_back_ = false;
+  bool has_requeued_ = false;
   bool has_worked_ = false;
   bool was_lost_ = false;  // true if the permit was lost during the work
   // How the process will exit. Once this is set, the process only records the result, and exits.

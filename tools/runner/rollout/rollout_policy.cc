@@ -38,7 +38,7 @@
 namespace conclave::runner {
 namespace {
 
-constexpr std::chrono::minutes kLongestShellLine(1);
+constexpr std::chrono::minutes kShellLineMax(1);
 
 // Succeeds while the machine is going down.
 constexpr const char* kIsStoppingLine =
@@ -94,7 +94,7 @@ struct RolloutLines {
 int status_of_line(std::optional<GuardedCommand>& line, const Variables& environment,
                    const std::stop_token& stop) {
   if (!line) return -1;
-  const Instant deadline = BootClock::now() + kLongestShellLine;
+  const Instant deadline = BootClock::now() + kShellLineMax;
   const CommandEnd end = run_once(*line, environment, stop, deadline);
   const bool has_ended = end.started && !stop.stop_requested() && BootClock::now() < deadline;
   return has_ended && WIFEXITED(end.wait_status) ? WEXITSTATUS(end.wait_status) : -1;
@@ -283,7 +283,7 @@ class RolloutPolicy {
       // error.
       static_cast<void>(registry_.scan(supervisor_.client(), host));
     };
-    Result<RolloutAdmission> answer = RolloutAdmission{};
+    Result<RolloutAdmission> response = RolloutAdmission{};
     std::vector<std::string> warnings;
     const auto survey = [&](bool is_poll) {
       auto found = survey_machine(host, is_poll, wait.stop);
@@ -294,15 +294,17 @@ class RolloutPolicy {
     };
     const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
       wait.stop = stop;
-      answer = rollout::request_permit(store_, rollout_.name(), request, !tries_once, wait, survey);
+      response =
+          rollout::request_permit(store_, rollout_.name(), request, !tries_once, wait, survey);
     });
     // The last refusal of a run that has timed out replaces the report, and keeps its start time.
-    end_group_report(/*is_replaced=*/answer && !answer->permit && !answer->refusal.is_final());
-    if (answer && !answer->permit) report_refusal(answer->refusal);
+    end_group_report(/*is_replaced=*/response && !response->permit &&
+                     !response->refusal.is_final());
+    if (response && !response->permit) report_refusal(response->refusal);
     for (const std::string& warning : warnings) {
-      if (answer && answer->permit) remark(printable(warning));
+      if (response && response->permit) remark(printable(warning));
     }
-    return decider_.on_admission(answer, signal);
+    return decider_.on_admission(response, signal);
   }
 
   void report(const char* phase, const std::string& text) const {
@@ -335,7 +337,7 @@ class RolloutPolicy {
     return {std::string(name_of(why.reason)), "not admitted: " + why.text};
   }
 
-  // The store knows the settled reasons anyway, and under `other_machine` the id is not this
+  // The store knows the settled reasons anyway, and under `other_host` the id is not this
   // host's.
   void report_refusal(const RolloutRefusal& why) const {
     if (rollout::kind_of(why.reason) != rollout::RefusalKind::settled)
@@ -435,7 +437,7 @@ class RolloutPolicy {
       if (is_blocked) return;
       const auto deadline = decider_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
       ended = machine::run_operation<semaphore::PermitKeeper>(store_, decider_.keeper(goal), stop,
-                                                              deadline, tell_fact_);
+                                                              deadline, tell_event_);
       if (ended && confirms && decider_.needs_survey())
         survey = survey_machine(options_.host, /*is_poll=*/true, stop);
     });
@@ -462,22 +464,22 @@ class RolloutPolicy {
     const bool undoes = goal == DrainGoal::undo;
     const std::stop_token lost = undoes ? std::stop_token() : keep().lost;
     const auto deadline = undoes && decider_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
-    const auto tell_fact = [&](const DrainMachine::Fact& fact) {
-      decider_.on_drain_fact(fact);
+    const auto tell_event = [&](const DrainMachine::Fact& event) {
+      decider_.on_drain_event(event);
       // While a keeper runs, it tells of every outage but a full store.
-      const auto* outage = std::get_if<machine::Outage>(&fact);
+      const auto* outage = std::get_if<machine::Outage>(&event);
       if (undoes || (outage != nullptr && machine::is_store_full(outage->error))) {
-        tell(rollout::note_of(fact));
+        tell(rollout::note_of(event));
       }
     };
     Result<void> ended;
     const auto change = [&](const std::stop_token& stop) {
-      ended = machine::run_operation(store_, decider_.drainer(goal), stop, deadline, tell_fact);
+      ended = machine::run_operation(store_, decider_.drainer(goal), stop, deadline, tell_event);
     };
     const int signal = supervisor_.interruptible(change, lost);
     if (undoes) return decider_.on_drain_undone(ended, signal);
     return goal == DrainGoal::drain ? decider_.on_drained(ended, signal, lost.stop_requested())
-                                    : decider_.on_put_back(ended, signal, lost.stop_requested());
+                                    : decider_.on_requeue(ended, signal, lost.stop_requested());
   }
 
   // If the survey fails, the host goes ahead, as it does before a reboot.
@@ -526,7 +528,7 @@ class RolloutPolicy {
 
   // Starts the keeper, unless it runs already.
   HeldTurn keep() {
-    if (!keeper_) keeper_.emplace(store_, decider_.keeper(Goal::keep), tell_fact_);
+    if (!keeper_) keeper_.emplace(store_, decider_.keeper(Goal::keep), tell_event_);
     Variables variables = environment(decider_.run().version);
     variables.emplace_back("CONCLAVE_ROLLOUT_DRAIN_HOST", decider_.drain_host());
     return {.what = decider_.what(), .lost = keeper_->lost(), .environment = std::move(variables)};
@@ -537,8 +539,8 @@ class RolloutPolicy {
     const std::shared_ptr<DrainMachine> keeper = decider_.drain_keeper();
     if (!keeper) return {};
     return std::jthread([this, keeper](const std::stop_token& stop) {
-      const auto tell_note = [this](const DrainMachine::Fact& fact) {
-        const auto* note = std::get_if<DrainMachine::Note>(&fact);
+      const auto tell_note = [this](const DrainMachine::Fact& event) {
+        const auto* note = std::get_if<DrainMachine::Note>(&event);
         if (note != nullptr) note->is_warning ? remark(printable(note->text)) : tell(note->text);
       };
       const Result<void> ended =
@@ -572,8 +574,8 @@ class RolloutPolicy {
   const rollout::HostReporter reporter_;
   RolloutHostMachine decider_;
   RegistrySurveyor registry_{};
-  const BackgroundKeeper::OnFact tell_fact_ = [this](const auto& fact) {
-    tell(rollout::note_of(fact));
+  const BackgroundKeeper::OnEvent tell_event_ = [this](const auto& event) {
+    tell(rollout::note_of(event));
   };
   std::optional<Instant> deadline_{};
   std::optional<BackgroundKeeper> keeper_{};
@@ -662,7 +664,7 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   if (host.own_hosts.empty()) host.own_hosts = {"localhost"};
   if (host.drains_own_hosts) {
     host.request.drain_aliases = std::exchange(host.own_hosts, {});
-    // KnownMachine::of() tells by this that a person has named the address.
+    // LocatedHost::of() tells by this that a person has named the address.
     if (drain_host) std::erase(host.request.drain_aliases, *drain_host);
     if (!drain_host) host.request.drain_host = host.request.drain_aliases.front();
   }

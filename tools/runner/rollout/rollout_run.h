@@ -16,7 +16,7 @@ namespace conclave::runner {
 // The exit status by which a command says "not now" (EX_TEMPFAIL).
 inline constexpr int kNotNowStatus = 75;
 // If a host is still up this long after its command failed, no shutdown caused the failure.
-inline constexpr std::chrono::milliseconds kLongestShutdown = std::chrono::minutes(5);
+inline constexpr std::chrono::milliseconds kShutdownMax = std::chrono::minutes(5);
 
 // A point in time, given as a boot id and the time since that boot.
 struct Boot {
@@ -63,7 +63,7 @@ struct RolloutRun {
   // Returns whether the command ended so recently that the host may still be about to shut down.
   bool expects_shutdown(const Boot& now) const {
     return phase == Phase::rebooting && now.id == boot.id &&
-           now.uptime_ms - boot.uptime_ms < kLongestShutdown.count();
+           now.uptime_ms - boot.uptime_ms < kShutdownMax.count();
   }
   // Call this when a new process has loaded the run. It advances the phase if the host rebooted.
   void resume(const Boot& now, bool has_checkpoint);

@@ -56,7 +56,7 @@ class StopOnSignal {
   // Longer than it takes to leave a queue or to end a command.
   static constexpr std::chrono::milliseconds kPatience{7000};
 
-  explicit StopOnSignal(const Signals& signals, std::chrono::milliseconds patience = kPatience);
+  explicit StopOnSignal(const Signals& signals, std::chrono::milliseconds timeout = kPatience);
   StopOnSignal(const StopOnSignal&) = delete;
   StopOnSignal& operator=(const StopOnSignal&) = delete;
   ~StopOnSignal();
@@ -67,7 +67,7 @@ class StopOnSignal {
   std::optional<int> finish();
 
  private:
-  void listen(const Signals& signals, std::chrono::milliseconds patience);
+  void listen(const Signals& signals, std::chrono::milliseconds timeout);
 
   std::stop_source stop_;
   std::atomic<int> signal_ = 0;

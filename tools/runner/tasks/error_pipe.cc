@@ -26,7 +26,7 @@ Result<ErrorPipe> ErrorPipe::open() {
 
 std::string ErrorPipe::copy_until(const std::stop_token& ended) const {
   // More than the cluster stores, so that it can cut between two characters.
-  constexpr std::size_t kKept = 2 * kLargestOutput;
+  constexpr std::size_t kKept = 2 * kOutputMax;
   const StopEvent event(ended);
   std::string last;
   // It reads only what the pipe holds now, because a process that cannot be killed may write on.

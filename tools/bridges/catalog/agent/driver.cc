@@ -150,13 +150,13 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
       reads.success.emplace_back(Get{registry::instance_key(instance.service, instance.id)});
     }
     const session::ScopedCallLimit limit(std::nullopt, stop);
-    Result<TxnResult> answer = session::commit(store_, reads);
-    while (!answer && machine::is_transient(answer.error().code) &&
+    Result<TxnResult> response = session::commit(store_, reads);
+    while (!response && machine::is_transient(response.error().code) &&
            sleep_for(kReadRetryPause, stop)) {
-      answer = session::commit(store_, reads);
+      response = session::commit(store_, reads);
     }
-    if (!answer) return;
-    for (const OpResult& result : answer->results) {
+    if (!response) return;
+    for (const OpResult& result : response->results) {
       for (const KeyValue& kv : std::get<GetResult>(result).kvs) {
         const Result<Instance> listed =
             registry::decode_instance(registry::parse_key(kv.key).value(), kv);

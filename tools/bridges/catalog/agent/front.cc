@@ -30,7 +30,7 @@ bool AgentFront::handle(const http::Request& request, const http::Reply& reply) 
     return true;
   }
   driver_.post([this, request, reply](Agent& agent, Instant now) {
-    AgentAnswer answer = answer_agent(agent, now, request);
+    AgentResponse answer = answer_agent(agent, now, request);
     if (answer.change) {
       return server_.post(
           [this, waiter = Waiter{*std::move(answer.change), reply}] { await(waiter); });
@@ -52,7 +52,7 @@ bool AgentFront::handle(const http::Request& request, const http::Reply& reply) 
 bool AgentFront::handle_before_view(const http::Request& request, const http::Reply& reply) {
   if (request.method != "GET") return false;
   if (request.path == "/v1/status/leader") {
-    reply.send(http::json_response(200, http::Body::of(fixed_answer(Route::leader, {}))));
+    reply.send(http::json_response(200, http::Body::of(fixed_response(Route::leader, {}))));
   } else if (request.path.starts_with("/v1/kv/")) {
     reply.send(with_query_headers(http::text_response(404, "conclave catalog serves no keys")));
   } else {

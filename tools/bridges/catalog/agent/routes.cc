@@ -23,12 +23,12 @@ struct AgentCall {
   std::string id;
 };
 
-AgentAnswer json_answer(const nlohmann::json& json) {
+AgentResponse json_answer(const nlohmann::json& json) {
   return {http::json_response(
       200, http::Body::of(json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace)))};
 }
 
-AgentAnswer answer_of(Result<Agent::Change> change) {
+AgentResponse response_of(Result<Agent::Change> change) {
   if (change) return {{}, *std::move(change)};
   const Errc code = change.error().code;
   const int status = code == Errc::invalid_argument ? 400 : code == Errc::not_found ? 404 : 500;
@@ -45,51 +45,51 @@ Result<bool> boolean_parameter(const http::Request& request, const std::string& 
   return Error{Errc::invalid_argument, name + ": this parameter must be true or false"};
 }
 
-AgentAnswer put_service(const AgentCall& call) {
+AgentResponse put_service(const AgentCall& call) {
   Result<ServiceRegistration> read = read_service_registration(call.request.body);
-  if (!read) return answer_of(read.error());
+  if (!read) return response_of(read.error());
   const auto replaces = boolean_parameter(call.request, "replace-existing-checks", false);
-  if (!replaces) return answer_of(replaces.error());
-  return answer_of(call.agent.register_service(call.now, *std::move(read), *replaces));
+  if (!replaces) return response_of(replaces.error());
+  return response_of(call.agent.register_service(call.now, *std::move(read), *replaces));
 }
 
-AgentAnswer remove_service(const AgentCall& call) {
+AgentResponse remove_service(const AgentCall& call) {
   // Clients deregister at their end, whatever has become of the service.
   if (!call.agent.services().contains(call.id)) return {};
-  return answer_of(call.agent.deregister_service(call.now, call.id));
+  return response_of(call.agent.deregister_service(call.now, call.id));
 }
 
-AgentAnswer put_maintenance(const AgentCall& call) {
+AgentResponse put_maintenance(const AgentCall& call) {
   const Result<bool> enables = boolean_parameter(call.request, "enable", true);
-  if (!enables) return answer_of(enables.error());
+  if (!enables) return response_of(enables.error());
   std::optional<std::string> reason;
   if (*enables) reason = call.request.parameter("reason").value_or("");
-  return answer_of(call.agent.set_maintenance(call.now, call.id, std::move(reason)));
+  return response_of(call.agent.set_maintenance(call.now, call.id, std::move(reason)));
 }
 
-AgentAnswer put_agent_check(const AgentCall& call) {
+AgentResponse put_agent_check(const AgentCall& call) {
   Result<CheckRegistration> read = read_check_registration(call.request.body);
-  if (!read) return answer_of(read.error());
-  return answer_of(call.agent.register_check(call.now, *std::move(read)));
+  if (!read) return response_of(read.error());
+  return response_of(call.agent.register_check(call.now, *std::move(read)));
 }
 
-AgentAnswer remove_check(const AgentCall& call) {
-  return answer_of(call.agent.deregister_check(call.now, call.id));
+AgentResponse remove_check(const AgentCall& call) {
+  return response_of(call.agent.deregister_check(call.now, call.id));
 }
 
 template <CheckStatus kStatus>
-AgentAnswer put_status(const AgentCall& call) {
+AgentResponse put_status(const AgentCall& call) {
   const std::string note(call.request.parameter("note").value_or(""));
-  return answer_of(call.agent.update_check(call.now, call.id, {kStatus, note}));
+  return response_of(call.agent.update_check(call.now, call.id, {kStatus, note}));
 }
 
-AgentAnswer put_update(const AgentCall& call) {
+AgentResponse put_update(const AgentCall& call) {
   const Result<CheckUpdate> read = read_check_update(call.request.body);
-  if (!read) return answer_of(read.error());
-  return answer_of(call.agent.update_check(call.now, call.id, *read));
+  if (!read) return response_of(read.error());
+  return response_of(call.agent.update_check(call.now, call.id, *read));
 }
 
-AgentAnswer get_service(const AgentCall& call) {
+AgentResponse get_service(const AgentCall& call) {
   const auto found = call.agent.services().find(call.id);
   if (found == call.agent.services().end()) {
     return {http::text_response(404, "this agent has no service with the id " + call.id)};
@@ -97,7 +97,7 @@ AgentAnswer get_service(const AgentCall& call) {
   return {http::json_response(200, http::Body::of(service_json(found->second.definition)))};
 }
 
-AgentAnswer get_services(const AgentCall& call) {
+AgentResponse get_services(const AgentCall& call) {
   auto all = nlohmann::json::object();
   for (const auto& [id, service] : call.agent.services()) {
     all[id] = nlohmann::json::parse(service_json(service.definition));
@@ -105,7 +105,7 @@ AgentAnswer get_services(const AgentCall& call) {
   return json_answer(all);
 }
 
-AgentAnswer get_checks(const AgentCall& call) {
+AgentResponse get_checks(const AgentCall& call) {
   static constexpr std::array kTypeNames{"", "http", "tcp", "grpc", "ttl", "maintenance"};
   auto all = nlohmann::json::object();
   const auto add = [&all](const ServiceDefinition& service, const CheckDefinition& check,
@@ -135,7 +135,7 @@ AgentAnswer get_checks(const AgentCall& call) {
 struct AgentRoute {
   std::string_view method;
   std::string_view path;  // below kAgentRoot; if it ends in "/", an id follows
-  AgentAnswer (*answer)(const AgentCall& call);
+  AgentResponse (*answer)(const AgentCall& call);
 };
 constexpr AgentRoute kAgentRoutes[] = {
     {"PUT", "service/register", put_service},
@@ -188,7 +188,7 @@ std::optional<http::Response> refuse_stranger(const http::Request& request,
   return http::text_response(403, "the agent needs its token in the header X-Consul-Token");
 }
 
-AgentAnswer answer_agent(Agent& agent, Instant now, const http::Request& request) {
+AgentResponse answer_agent(Agent& agent, Instant now, const http::Request& request) {
   const AgentRoute* const route = route_of(request.path);
   if (route == nullptr) return {http::text_response(404, "the agent has no such path")};
   if (request.method != route->method) {

@@ -38,7 +38,7 @@ namespace conclave::render {
 namespace {
 
 constexpr std::chrono::seconds kLookupTimeout(2);
-constexpr std::chrono::seconds kAnswerAge(5);
+constexpr std::chrono::seconds kResponseAge(5);
 
 // Whether the program `caddy` on the PATH is older than 2.6; nullopt if it does not tell. Forks.
 std::optional<bool> has_old_caddy(std::span<char> command_line) {
@@ -134,7 +134,7 @@ class HostLookup final : public Resolver {
   // counts as having no address. But until any lookup has been answered, the name servers count as
   // unreachable, and the result is empty.
   std::set<std::string> without_address(const std::set<std::string>& hosts, bool afresh) override {
-    for (const HostLookups::Answer& late : lookups_.take_answers()) remember(late);
+    for (const HostLookups::Answer& late : lookups_.take_responses()) remember(late);
     std::erase_if(entries_, [&hosts](const auto& entry) {
       return !entry.second.is_asked && !hosts.contains(entry.first);
     });
@@ -148,16 +148,16 @@ class HostLookup final : public Resolver {
       lookups_.ask(host, /*is_urgent=*/true);
     }
     while (!awaited.empty()) {
-      const auto answers = lookups_.await_answers(now + kLookupTimeout, stop_);
-      if (answers.empty()) break;
-      for (const HostLookups::Answer& answer : answers) {
-        remember(answer);
-        awaited.erase(answer.host);
+      const auto responses = lookups_.await_responses(now + kLookupTimeout, stop_);
+      if (responses.empty()) break;
+      for (const HostLookups::Answer& response : responses) {
+        remember(response);
+        awaited.erase(response.host);
       }
     }
     std::set<std::string> out;
     for (const std::string& host : hosts) {
-      if (has_answer_ && !entries_[host].has_address) out.insert(host);
+      if (has_response_ && !entries_[host].has_address) out.insert(host);
     }
     return out;
   }
@@ -169,18 +169,18 @@ class HostLookup final : public Resolver {
     Instant expires_at = Instant::min();
   };
 
-  void remember(const HostLookups::Answer& answer) {
-    Entry& entry = entries_[answer.host];
+  void remember(const HostLookups::Answer& response) {
+    Entry& entry = entries_[response.host];
     entry.is_asked = false;
-    entry.expires_at = answer.at + kAnswerAge;
-    if (!answer.addresses && answer.addresses.error().code != Errc::not_found) return;
-    entry.has_address = answer.addresses.has_value();
-    has_answer_ = true;
+    entry.expires_at = response.at + kResponseAge;
+    if (!response.addresses && response.addresses.error().code != Errc::not_found) return;
+    entry.has_address = response.addresses.has_value();
+    has_response_ = true;
   }
 
   HostLookups lookups_;
   std::map<std::string, Entry> entries_;
-  bool has_answer_ = false;  // to any lookup
+  bool has_response_ = false;  // to any lookup
   std::stop_token stop_;
 };
 
@@ -426,7 +426,8 @@ class RenderJob {
       const bool was_denied = is_denied;
       is_denied = !written && written.error().code == Errc::permission_denied;
       if (!is_denied || was_denied) continue;
-      tell_("status cannot show that render is stuck; " + needed_right("write", roots::kMissing));
+      tell_("status cannot show that render is stuck; " +
+            needed_permission("write", roots::kMissing));
     }
   }
 

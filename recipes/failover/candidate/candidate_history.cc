@@ -1,10 +1,9 @@
-#include "conclave/failover/candidate/candidate_memory.h"
-
 #include <algorithm>
 #include <chrono>
 #include <utility>
 #include <vector>
 
+#include "conclave/failover/candidate/candidate_history.h"
 #include "conclave/failover/rules/data_loss.h"
 
 namespace conclave::election {
@@ -18,7 +17,7 @@ constexpr std::size_t kOperationsMax = 100;
 
 }  // namespace
 
-void CandidateMemory::update(session::Moment moment) {
+void CandidateHistory::update(session::Moment moment) {
   if (demotion_ != Demotion::done || demoted_ms_ == 0) {
     demoted_ms_ = demotion_ == Demotion::done ? moment.wall_clock_ms : 0;
   }
@@ -26,10 +25,10 @@ void CandidateMemory::update(session::Moment moment) {
   if (snapshot == nullptr || (version_ == snapshot->version() && !has_changed_)) return;
   version_ = snapshot->version();
   has_changed_ = false;
-  Memory view = snapshot->memory;
+  History view = snapshot->history;
   went_back_ = context_.config.is_remembered && view.merge(view_);
   if (const Rank& max_lag = context_.config.max_lag) {
-    find_disputes(view, snapshot->memory, context_.config.copies != 0 ? 0 : *max_lag);
+    find_disputes(view, snapshot->history, context_.config.copies != 0 ? 0 : *max_lag);
   }
   // A short earlier term may be stored late, after the current term has begun. Move the current
   // term to the end of the history, to restore the order. With max_lag, do so only if the current
@@ -37,7 +36,7 @@ void CandidateMemory::update(session::Moment moment) {
   // elected without knowing about the earlier term.
   const Term* head = snapshot->queue.empty() ? nullptr : view.find(snapshot->queue.front().term());
   const bool is_head_latest = head != nullptr && !head->has_ended() &&
-                              snapshot->memory.find(head->id) == nullptr &&
+                              snapshot->history.find(head->id) == nullptr &&
                               (head->promoted || !context_.config.max_lag);
   if (is_head_latest) view.make_latest(*head);
   std::map<std::string, Entry> records = snapshot->records;
@@ -67,17 +66,17 @@ void CandidateMemory::update(session::Moment moment) {
     if (own->demoted && is_inherited_) waive_demotion();
   }
   view_.trim();
-  is_stored_ = view_.is_stored_as(snapshot->memory);
+  is_stored_ = view_.is_stored_as(snapshot->history);
   if (is_stored_) differs_since_.reset();
 }
 
-void CandidateMemory::on_leader_position(TermId term, std::int64_t position) {
+void CandidateHistory::on_leader_position(TermId term, std::int64_t position) {
   if (std::exchange(reported_term_, term) != term) reported_position_.reset();
   reported_position_ = std::max(reported_position_, Rank(position));
   has_changed_ = true;
 }
 
-void CandidateMemory::add_reported_position() {
+void CandidateHistory::add_reported_position() {
   // Once an operator pauses failover, forget the position that the leader sent over UDP. The
   // service might renumber its positions during the pause, and the old one would look too high.
   if (view_.pause) reported_term_ = 0;
@@ -90,20 +89,20 @@ void CandidateMemory::add_reported_position() {
 
 // Whether the term that we attributed to our previous process was really led from a clone of this
 // host. A clone has the same candidate id, but listens on a different failsafe address.
-bool CandidateMemory::is_term_of_clone(const Snapshot& snapshot) const {
+bool CandidateHistory::is_term_of_clone(const Snapshot& snapshot) const {
   const std::optional<Roster>& roster = snapshot.roster;
   const std::optional<FailsafeConfig>& failsafe = context_.config.failsafe;
   return is_inherited_ && failsafe && roster && roster->leader.candidate == context_.candidate &&
          roster->leader.address != failsafe->address;
 }
 
-void CandidateMemory::on_session_changed() {
+void CandidateHistory::on_session_changed() {
   version_.reset();
   request_ = 0;
   if (rewrite_ == Rewrite::sent) rewrite_ = Rewrite::due;
 }
 
-void CandidateMemory::note_unreplicated_writes(bool has_some, bool is_entry_stored) {
+void CandidateHistory::note_unreplicated_writes(bool has_some, bool is_entry_stored) {
   if (!has_some) {
     rewrite_ = Rewrite::not_needed;
   } else if (is_entry_stored && rewrite_ == Rewrite::not_needed) {
@@ -111,7 +110,7 @@ void CandidateMemory::note_unreplicated_writes(bool has_some, bool is_entry_stor
   }
 }
 
-void CandidateMemory::inherit_term(std::int64_t now_ms) {
+void CandidateHistory::inherit_term(std::int64_t now_ms) {
   const bool is_first_read = !first_read_ms_;
   if (is_first_read) first_read_ms_ = now_ms;
   if (!context_.config.is_remembered || (own_term_ != 0 && !is_inherited_)) return;
@@ -128,8 +127,8 @@ void CandidateMemory::inherit_term(std::int64_t now_ms) {
   if (demotion_ != Demotion::done) demotion_ = Demotion::owed;
 }
 
-void CandidateMemory::begin_term(session::Moment moment, const std::string& key, Fence fence,
-                                 Rank position, bool is_forced) {
+void CandidateHistory::begin_term(session::Moment moment, const std::string& key, Fence fence,
+                                  Rank position, bool is_forced) {
   const CandidateConfig& config = context_.config;
   if (!config.is_remembered) return;
   const TermId id = term_id(key, fence);
@@ -151,40 +150,40 @@ void CandidateMemory::begin_term(session::Moment moment, const std::string& key,
   if (!is_forced) term.chosen_at = position;
 }
 
-void CandidateMemory::on_promoted() {
+void CandidateHistory::on_promoted() {
   if (Term* own = view_.find(own_term_)) own->promoted = has_changed_ = true;
 }
 
-void CandidateMemory::on_re_elected() {
+void CandidateHistory::on_re_elected() {
   if (Term* own = view_.find(own_term_)) own->set_why_ended(TermEnd::re_elected);
 }
 
-void CandidateMemory::on_stopping(TermEnd end) {
+void CandidateHistory::on_stopping(TermEnd end) {
   if (own_term_ == 0 || term_end_ != TermEnd::none) return;
   term_end_ = end;
   has_changed_ = true;
 }
 
-void CandidateMemory::on_demoted() {
+void CandidateHistory::on_demoted() {
   demotion_ = Demotion::done;
   has_changed_ = true;
 }
 
-void CandidateMemory::waive_demotion() {
+void CandidateHistory::waive_demotion() {
   if (owes_demotion()) demotion_ = Demotion::not_owed;
 }
 
-bool CandidateMemory::is_demoted() const {
+bool CandidateHistory::is_demoted() const {
   const Term* own = view_.find(own_term_);
   return own == nullptr || own->demoted || demotion_ == Demotion::done;
 }
 
-bool CandidateMemory::has_unrecorded_demotion() const {
+bool CandidateHistory::has_unrecorded_demotion() const {
   const Term* own = view_.find(own_term_);
   return own != nullptr && demotion_ == Demotion::done && (!own->demoted || !is_stored());
 }
 
-void CandidateMemory::write_if_due(Instant now) {
+void CandidateHistory::write_if_due(Instant now) {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (!context_.config.is_remembered || snapshot == nullptr || version_ != snapshot->version())
     return;
@@ -197,21 +196,21 @@ void CandidateMemory::write_if_due(Instant now) {
       !context_.is_due_else_wake(now, differs_since_.value() + kFollowersWriteAfter))
     return;
   // If our last write has left the history key unchanged, back off before writing again.
-  if (snapshot->memory_revision == written_over_ && !context_.is_due_else_wake(now, retry_at_))
+  if (snapshot->history_revision == written_over_ && !context_.is_due_else_wake(now, retry_at_))
     return;
-  written_over_ = snapshot->memory_revision;
+  written_over_ = snapshot->history_revision;
   Txn txn;
-  txn.compares = {modified_at(context_.keys.memory, written_over_)};
-  txn.success.emplace_back(view_.put(context_.keys.memory));
+  txn.compares = {modified_at(context_.keys.history, written_over_)};
+  txn.success.emplace_back(view_.put(context_.keys.history));
   went_back_ ? add_repairs(now, *snapshot, txn) : add_pruning(*snapshot, txn);
   request_ = context_.send(now, std::move(txn));
   if (rewrites) rewrite_ = Rewrite::sent;
 }
 
-void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& txn) {
+void CandidateHistory::add_repairs(Instant now, const Snapshot& snapshot, Txn& txn) {
   // A backup taken while failover was paused brings back the old leader's key on a ten-year lease.
   // Delete that key, or it would block the election.
-  const std::optional<Pause>& restored = snapshot.memory.pause;
+  const std::optional<Pause>& restored = snapshot.history.pause;
   if (restored && restored->lease != 0 && (!view_.pause || view_.pause->lease != restored->lease)) {
     txn.success.emplace_back(Delete{.key = restored->key});
     context_.revoke(now, restored->lease);
@@ -233,7 +232,7 @@ void CandidateMemory::add_repairs(Instant now, const Snapshot& snapshot, Txn& tx
 // Deletes the stored status of each candidate that stopped before the oldest term in the history.
 // If more than kRecordsMax candidates are stopped, the oldest statuses are deleted too. The last
 // leader's status is always kept.
-void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
+void CandidateHistory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
   const Term* last = view_.last_promoted();
   std::vector<const Entry*> absent;
   for (const auto& [candidate, record] : records_) {
@@ -244,26 +243,27 @@ void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
   for (std::size_t i = 0; i < absent.size() && txn.success.size() < kOperationsMax; ++i) {
     // With --copies, a stopped candidate's service might still acknowledge writes. So its status is
     // not deleted merely for being old. An operator can delete the status with --forget.
-    const bool is_old = view_.terms.size() >= Memory::kTermsMax &&
+    const bool is_old = view_.terms.size() >= History::kTermsMax &&
                         view_.find(absent[i]->seen) == nullptr && absent[i]->copies == 0;
     const bool is_surplus = i >= kRecordsMax;
     if (is_old || is_surplus) txn.success.emplace_back(Delete{.key = absent[i]->key});
   }
 }
 
-void CandidateMemory::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
+void CandidateHistory::on_txn(Instant now, std::uint64_t request,
+                              const Result<TxnResult>& response) {
   if (request != request_) return;
   request_ = 0;
   if (rewrite_ == Rewrite::sent) {
-    rewrite_ = answer && answer->succeeded ? Rewrite::done : Rewrite::due;
+    rewrite_ = response && response->succeeded ? Rewrite::done : Rewrite::due;
   }
-  if (answer) backoff_.reset();
-  retry_at_ = now + (answer ? kPauseAfterRefusal : backoff_.next());
-  if (answer || machine::is_transient(answer.error().code)) return;
+  if (response) backoff_.reset();
+  retry_at_ = now + (response ? kPauseAfterRefusal : backoff_.next());
+  if (response || machine::is_transient(response.error().code)) return;
   // Warn about a full store only if max_lag is set, because only then does a promotion have to wait
   // until the history is written.
-  if (context_.config.max_lag || !machine::is_store_full(answer.error())) {
-    context_.warn(answer.error());
+  if (context_.config.max_lag || !machine::is_store_full(response.error())) {
+    context_.warn(response.error());
   }
 }
 

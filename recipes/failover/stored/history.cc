@@ -1,5 +1,3 @@
-#include "conclave/failover/stored/memory.h"
-
 #include <algorithm>
 #include <array>
 #include <limits>
@@ -9,6 +7,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/digest.h"
+#include "conclave/failover/stored/history.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/turn/turn_key.h"
 
@@ -119,77 +118,77 @@ std::int64_t lag_of(std::int64_t position, std::int64_t leader_position) {
       std::min<std::uint64_t>(lag, std::numeric_limits<std::int64_t>::max()));
 }
 
-Put Memory::put(const std::string& key) const {
+Put History::put(const std::string& key) const {
   constexpr auto kWrite = FieldCodec::Direction::write;
-  Memory memory = *this;
+  History history = *this;
   session::Fields fields;
   fields.set("serial", serial + 1);
-  if (memory.pause) describe({fields, kWrite, "pause."}, *memory.pause);
+  if (history.pause) describe({fields, kWrite, "pause."}, *history.pause);
   for (std::size_t i = 0; i < terms.size(); ++i) {
-    describe({fields, kWrite, term_prefix(i)}, memory.terms[i]);
+    describe({fields, kWrite, term_prefix(i)}, history.terms[i]);
   }
   return {.key = key, .value = fields.encode()};
 }
 
-Memory Memory::decode(std::string_view value) {
+History History::decode(std::string_view value) {
   constexpr auto kRead = FieldCodec::Direction::read;
-  Memory memory;
+  History history;
   session::Fields fields = session::Fields::of(value);
-  memory.serial = std::clamp<std::int64_t>(fields.number("serial").value_or(0), 0,
-                                           std::numeric_limits<std::int64_t>::max() / 2);
-  if (fields.has("pause.since_ms")) describe({fields, kRead, "pause."}, memory.pause.emplace());
+  history.serial = std::clamp<std::int64_t>(fields.number("serial").value_or(0), 0,
+                                            std::numeric_limits<std::int64_t>::max() / 2);
+  if (fields.has("pause.since_ms")) describe({fields, kRead, "pause."}, history.pause.emplace());
   for (std::size_t i = 0; fields.has(term_prefix(i) + "id"); ++i) {
-    describe({fields, kRead, term_prefix(i)}, memory.terms.emplace_back());
+    describe({fields, kRead, term_prefix(i)}, history.terms.emplace_back());
   }
-  return memory;
+  return history;
 }
 
-Term* Memory::find(TermId id) {
+Term* History::find(TermId id) {
   return const_cast<Term*>(std::as_const(*this).find(id));
 }
 
-const Term* Memory::find(TermId id) const {
+const Term* History::find(TermId id) const {
   const auto found = std::ranges::find(terms, id, &Term::id);
   return found == terms.end() ? nullptr : &*found;
 }
 
-const Term* Memory::last_promoted(std::size_t skipped) const {
+const Term* History::last_promoted(std::size_t skipped) const {
   for (auto term = terms.rbegin(); term != terms.rend(); ++term) {
     if (term->promoted && skipped-- == 0) return &*term;
   }
   return nullptr;
 }
 
-const Term* Memory::last_of(std::string_view candidate) const {
+const Term* History::last_of(std::string_view candidate) const {
   const auto found = std::ranges::find(terms.rbegin(), terms.rend(), candidate, &Term::candidate);
   return found == terms.rend() ? nullptr : &*found;
 }
 
-const Term* Memory::paused_term() const {
+const Term* History::paused_term() const {
   return pause && !pause->key.empty() ? find(term_id(pause->key)) : nullptr;
 }
 
-const Term* Memory::awaited_term() const {
+const Term* History::awaited_term() const {
   return pause && pause->lease == 0 ? paused_term() : nullptr;
 }
 
-const Term* Memory::last_with_position() const {
+const Term* History::last_with_position() const {
   for (auto term = terms.rbegin(); term != terms.rend(); ++term) {
     if (term->promoted && term->position) return &*term;
   }
   return nullptr;
 }
 
-std::optional<std::int64_t> Memory::leader_position() const {
+std::optional<std::int64_t> History::leader_position() const {
   const Term* last = last_with_position();
   return last != nullptr ? last->position : std::nullopt;
 }
 
-TermId Memory::vacant_after() const {
+TermId History::vacant_after() const {
   return !terms.empty() && terms.back().has_ended() ? terms.back().id : 0;
 }
 
-bool Memory::merge(const Memory& known) {
+bool History::merge(const History& known) {
   const bool went_back = serial < known.serial;
   if (went_back) {
     serial = known.serial;
@@ -222,12 +221,12 @@ bool Memory::merge(const Memory& known) {
   return went_back;
 }
 
-void Memory::make_latest(const Term& term) {
+void History::make_latest(const Term& term) {
   const auto at = terms.begin() + (&term - terms.data());
   std::rotate(at, at + 1, terms.end());
 }
 
-void Memory::trim() {
+void History::trim() {
   if (terms.size() <= kTermsMax) return;
   std::vector<Term> kept;
   // A winner whose promotion is not recorded may have written all the same (rules/holders.h). Its
@@ -249,7 +248,7 @@ void Memory::trim() {
   terms = std::move(kept);
 }
 
-bool Memory::is_stored_as(const Memory& stored) const {
+bool History::is_stored_as(const History& stored) const {
   const auto facts = [](const Term& term) {
     return std::tie(term.id, term.fence, term.ended_ms, term.reason, term.promoted, term.demoted,
                     term.is_disputed);

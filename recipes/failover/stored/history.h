@@ -96,7 +96,7 @@ struct Pause {
 
 // An election's past terms, and whether an operator has paused failover. Both are stored in one key
 // without a lease, so that one revision check protects a write against any concurrent change.
-struct Memory {
+struct History {
   static constexpr std::size_t kTermsMax = 20;
 
   std::int64_t serial = 0;    // counts writes, so it drops if the store is restored or wiped
@@ -105,7 +105,7 @@ struct Memory {
 
   Put put(const std::string& key) const;
   // A malformed value decodes as an empty Memory.
-  static Memory decode(std::string_view value);
+  static History decode(std::string_view value);
 
   // These functions return null if there is no such term.
   Term* find(TermId id);
@@ -130,14 +130,14 @@ struct Memory {
 
   // Adds what this process knew (`known`) to this copy, which was just read from the store. Returns
   // true if the store turns out to have been restored or wiped.
-  bool merge(const Memory& known);
+  bool merge(const History& known);
   // Moves `term`, which must be an element of `terms`, to the end.
   void make_latest(const Term& term);
   // Drops old terms, except those needed to choose the next leader or to finish a demotion.
   void trim();
   // Whether the store's copy, `stored`, needs no update from this one. The current leader's
   // replication position is ignored, because it changes constantly and is stored in another key.
-  bool is_stored_as(const Memory& stored) const;
+  bool is_stored_as(const History& stored) const;
 
  private:
   const Term* last_with_position() const;

@@ -7,7 +7,7 @@
 
 #include "conclave/base/backoff.h"
 #include "conclave/failover/candidate/candidate_context.h"
-#include "conclave/failover/stored/memory.h"
+#include "conclave/failover/stored/history.h"
 #include "conclave/session/turn/claim_machine.h"
 
 namespace conclave::election {
@@ -15,13 +15,13 @@ namespace conclave::election {
 // A candidate's copy of the election's past terms. The candidate adds its own terms and those that
 // it observes, and writes the copy back if the store lacks any of it. That also repairs a wiped or
 // restored store. Without CandidateConfig::is_remembered, this class only reads.
-class CandidateMemory {
+class CandidateHistory {
  public:
-  explicit CandidateMemory(CandidateContext& context) : context_(context) {}
+  explicit CandidateHistory(CandidateContext& context) : context_(context) {}
 
   void update(session::Moment moment);
   void write_if_due(Instant now);
-  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
+  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response);
   // Stops waiting for any unanswered write, so that a restored store can be repaired at once.
   void on_session_changed();
 
@@ -46,7 +46,7 @@ class CandidateMemory {
   void note_unreplicated_writes(bool has_some, bool is_entry_stored);
   bool owes_new_serial() const { return rewrite_ == Rewrite::due || rewrite_ == Rewrite::sent; }
 
-  const Memory& view() const { return view_; }
+  const History& view() const { return view_; }
   // The last stored Entry of every known candidate, running or not, keyed by candidate id.
   const std::map<std::string, Entry>& records() const { return records_; }
   bool has_read() const { return first_read_ms_.has_value(); }
@@ -82,7 +82,7 @@ class CandidateMemory {
   void add_pruning(const Snapshot& snapshot, Txn& txn) const;
 
   CandidateContext& context_;
-  Memory view_;
+  History view_;
   std::map<std::string, Entry> records_;
   std::optional<std::int64_t> first_read_ms_;
   std::optional<Snapshot::Version> version_;  // the latest snapshot that `view_` includes
