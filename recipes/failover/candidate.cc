@@ -71,7 +71,7 @@ CandidateOptions with_mask_of_this_thread(CandidateOptions options) {
 }
 
 // After the callback thread has ended, nobody can carry out requests such as a demotion. This
-// answers them, so that the election's state machine (`core`) does not wait for ever.
+// responds to them, so that the election's state machine (`core`) does not wait for ever.
 void answer_without_thread(CandidateCore& core, const Order& order) {
   std::optional<Report> report;
   if (order.kind == Order::Kind::stop || order.kind == Order::Kind::clean_up) {
@@ -346,7 +346,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       const Leadership& term = terms_.emplace_back(Leadership(turn_));
       const std::stop_token over = term_over_.get_token();
       lock.unlock();
-      // The work's thread comes first, so that no service is promoted whose work cannot begin.
+      // Start the worker thread before the promotion, so that a failure to start it prevents that.
       std::jthread worker;
       std::promise<bool> may_work;
       const auto work_if_promoted =

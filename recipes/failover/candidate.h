@@ -30,8 +30,8 @@ struct CandidateOptions {
   // heartbeat runs out or an operator deletes the key. You may use `term` until you return.
   //
   // If the function returns earlier, the term ends, and the candidate campaigns again after a
-  // second. on_trouble gets its error, unless that is `cancelled`, and also a std::exception that
-  // it throws. An exception that on_trouble does not get terminates the process.
+  // second. A returned error other than `cancelled` goes to on_trouble, and so does a thrown
+  // std::exception. Any exception that on_trouble does not receive terminates the process.
   std::function<Result<void>(const Leadership& term, std::stop_token over)> while_leading{};
   // Called when this candidate wins, to promote your service. The followers learn of the new leader
   // only after the callback has returned. If it returns an error, on_demote is called and the next

@@ -46,7 +46,7 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   const election::Rank mark = history.leader_position();
   status.remembered = true;
   if (entry.settings.rank_changes) status.position = entry.position;
-  // A record has no lease, and describes a candidate that is not running.
+  // An entry without a lease is the stored status of a candidate that is not running.
   status.is_position_stale = status.position && (entry.lease == 0 || entry.reading.is_missing);
   if (!status.is_position_stale) status.replay_lag = entry.provenance.replay_lag;
   if (entry.follower.keeps_up && !status.is_position_stale && history.vacant_after() == 0) {
@@ -114,7 +114,7 @@ void add_leaders_copies(ElectionStatus& status, const election::Snapshot& snapsh
   const election::Entry& leader = record->second;
   if (election::has_unreplicated_writes(leader)) status.unreplicated_on = leader.process.label;
   if (!status.leader_acts) return;
-  // The service has the last word, unless it reports no number of copies, which is stored as 0.
+  // Trust the service's own number of copies over the request. If it reports none, that is 0.
   status.is_alone = election::is_asked_to_go_alone(snapshot, history) &&
                     (leader.alone.confirmed_request != 0 || history.pause) &&
                     leader.notes.copies < leader.copies;
@@ -233,7 +233,7 @@ Result<ElectionRead> read_election(Store& store, const std::string& name,
     return session::read(store, {.key = keys.root, .range_end = end, .revision = queue->revision});
   };
   auto own = read_up_to(prefix_end(keys.root));
-  // An observer may read all but the last key, which has the secret of the failsafe mode.
+  // An observer may be denied only the last key, which holds the secret of failsafe mode.
   if (!own && own.error().code == Errc::permission_denied && may_lack_permission)
     own = read_up_to(keys.roster);
   if (!own && own.error().code == Errc::compacted)
@@ -268,7 +268,7 @@ Result<std::set<std::string>> elections_among(Store& store, Get get, bool only_l
 
 // Checks that --forget can remove the stopped candidate `record`. With --copies and without
 // `force`, it fails if too few running candidates have that candidate's writes. It also records in
-// `memory` that the last term with possible writes had more replicas than will remain known.
+// `history` that the last term with possible writes had more replicas than will remain known.
 Result<void> release_holder(const ElectionRead& read, const election::Entry& record, bool force,
                             election::History& history) {
   const election::Snapshot& snapshot = read.snapshot;

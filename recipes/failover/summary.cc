@@ -67,7 +67,7 @@ void add_subjects(summary::Summary& out, const CandidateList& all) {
   for (const CandidateStatus* one : all) out.add_subject(one->contender.value);
 }
 
-// For a finding that stands in for these troubles, so that its silence does not hide a new one.
+// Adds these candidates' faults to a finding, so that silencing it does not hide a new fault.
 void add_troubles(summary::Summary& out, const CandidateList& all) {
   using enum election::Reason;
   for (const CandidateStatus* one : all) {
@@ -108,7 +108,7 @@ std::int64_t successor_lag(const ElectionStatus& status) {
 }
 
 std::string cause_of(const ElectionStatus& status, const CandidateStatus& candidate) {
-  // The error of a follow hook speaks of a leader that has gone since.
+  // Without a leader, omit the follow hook's error, which is about a leader that is gone.
   if (!status.leader_acts && candidate.hook_error.starts_with("on-follower"))
     return candidate.check_error;
   if (candidate.hook_error.empty() || candidate.check_error.empty()) {
@@ -139,7 +139,7 @@ bool may_choose_leader(const ElectionStatus& status) {
   });
 }
 
-// A hook may put a fixed word into its warning, such as "[disk_full]". The other words may change.
+// A hook may tag a warning, as in "[disk_full]". The tag names it even if its text changes.
 std::string warning_name(const std::string& text) {
   for (auto open = text.find('['); open != std::string::npos; open = text.find('[', open + 1)) {
     const std::size_t end = text.find_first_not_of("abcdefghijklmnopqrstuvwxyz_", open + 1);
@@ -153,7 +153,8 @@ void add_hook_findings(summary::Summary& out, const ElectionStatus& status) {
   std::vector<std::string> warnings;
   std::vector<std::string> subjects;
   for (const CandidateStatus* one : running_with(status, &CandidateStatus::takes_part)) {
-    // A note is a marked warning, because a candidate refuses a report line that it does not know.
+    // Hooks send a note as a warning with this prefix, because candidates reject unknown line
+    // types.
     constexpr std::string_view kNoteMark = "note: ";
     std::vector<std::string> own;
     for (const std::string& text : one->warnings) {
@@ -280,8 +281,8 @@ void add_waiting_writes_findings(summary::Summary& out, const ElectionStatus& st
 }
 
 // After a crash, Holders::possibly_ahead_of() counts the lost leader, and each replica that has
-// received more than the best candidate. That can be any replica that never leads. Which one is
-// ahead changes with every write, so this goes by the flags alone.
+// more data than the best candidate. Any replica with --never-lead can be such a replica. Which
+// replica is ahead changes with every write, so this check uses only the flags.
 void add_layout_findings(summary::Summary& out, const ElectionStatus& status,
                          const std::string& flag) {
   CandidateList barred = running_with(status, &CandidateStatus::takes_part);
@@ -346,7 +347,7 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
       out.notice("paused", "is paused, so there is no failover", pause->since_ms);
     }
   }
-  // In an election of etcd's own clients, a candidate may have no value, like their locks.
+  // If all candidates use etcd's own clients, a key without a value need not be a lock.
   const bool is_plain =
       status.leader_acts && std::ranges::none_of(status.candidates, &CandidateStatus::takes_part);
   if (const CandidateList locks = running_with(status, is_stray_lock);

@@ -126,7 +126,7 @@ struct CandidateConfig {
   // needs `max_lag`, which may be unlimited, and a service that can be told to stop replicating.
   std::int64_t copies = 0;
   bool is_asynchronous = false;  // the user has chosen to go without `copies`
-  // If set, the three fields above follow the leader's, and `on_copies` is told each new number.
+  // If set, the three fields above are inherited from the leader. `on_copies` reports changes.
   std::optional<Heir> heir{};
   std::function<void(std::int64_t)> on_copies{};
   std::string runs_on{};  // identifies this host
@@ -234,7 +234,7 @@ struct CandidateContext {
     if (config.first_campaign.ends_after_restore && !has_led) end(std::move(reason));
   }
 
-  CandidateConfig config;  // constant, except for what an heir takes over
+  CandidateConfig config;  // constant, except for limits inherited from the leader
   const Keys keys;
   const std::string candidate;
   SnapshotReader reader;

@@ -11,20 +11,20 @@
 namespace conclave::election {
 namespace {
 
-// If --go-alone is given while the replicas are running, it waits this long for them to go down.
+// If the replicas are still running at --go-alone, the leader waits this long for them to stop.
 constexpr Duration kDepartureTimeout = std::chrono::minutes(15);
-// A replica has caught up if it reaches a position of the leader within this time. Writes will wait
-// for that replica afterwards, so it must not be further behind.
+// A replica has caught up if it reaches the leader's position within this time of the reading.
+// Writes will wait for that replica afterwards, so it must not be further behind.
 constexpr Duration kCatchUpTimeMax = std::chrono::seconds(5);
 constexpr Duration kPauseAfterFailedOrder = std::chrono::seconds(2);
 
-// A service may fail its check while its follow hook restarts it, which does not count.
+// A failed health check is ignored while the follow hook runs, as the hook may restart the service.
 bool is_failing(const Entry& replica) {
   return replica.follow_fails() || (replica.reason == Reason::unhealthy && !replica.follow_runs());
 }
 
-// A replica that has caught up may be one that the leader's service does not wait for. If going on
-// alone ended because of such a replica, every write would hang.
+// The leader's service may not accept acknowledgements from every replica that has caught up. If
+// --go-alone ended while too few replicas can acknowledge, every write would hang.
 bool lacks_acknowledgers(const ServiceNotes& notes, std::int64_t copies) {
   return notes.counts_acknowledgers && notes.acknowledgers + 1 < copies;
 }
@@ -54,11 +54,11 @@ void CandidateCopies::advance(Instant now) {
   const bool has_too_few = commits_with_too_few(role_.notes(), copies);
   if (is_promoted && has_too_few) facts_.has_unreplicated_writes = true;
   if (role_.state() != CandidateRole::State::leading) {
-    // An order is not answered after its term, and the next promotion may reset the setting.
+    // The service ignores an order once the term ends, and a promotion may reset its setting.
     ordered_for_.reset();
     facts_.confirmed_request = 0;
   }
-  // A service that usually reports its copies may leave them out when it cannot find them out.
+  // A service that usually reports its number of copies may omit the number if its query fails.
   counts_copies_ = counts_copies_ || role_.notes().copies != 0;
   const bool has_enough =
       !has_too_few && !facts_.may_be_lowered && (role_.notes().copies != 0 || !counts_copies_);
@@ -103,8 +103,8 @@ void CandidateCopies::note_request(Instant now, const Snapshot& snapshot) {
   }
 }
 
-// An operator gives --go-alone before rebooting a replica, so that no write has to wait. The
-// request must then outlast the time in which that replica is still there, and has caught up.
+// An operator runs --go-alone before rebooting a replica, so that no write has to wait. The request
+// must therefore stay in force until that replica has stopped, although it has caught up.
 bool CandidateCopies::expects_departure(Instant now, const Snapshot& snapshot) {
   if (term_id(snapshot.alone.value().key) != history_.own_term()) return false;
   for (auto each = staying_.begin(); each != staying_.end();) {
@@ -131,7 +131,7 @@ bool CandidateCopies::is_goal_reached(Instant now, const Snapshot& snapshot) {
   return goal && count_replicas_at(snapshot, history_.view(), *goal) + 1 >= context_.config.copies;
 }
 
-// The answer is ignored, because a successful deletion shows up in the next snapshot.
+// The response is ignored, because a successful deletion shows up in the next snapshot.
 void CandidateCopies::delete_request(Instant now, const Snapshot& snapshot) {
   if (!context_.is_due_else_wake(now, delete_at_)) return;
   delete_at_ = now + kPauseAfterRefusal;
@@ -167,7 +167,7 @@ void CandidateCopies::on_answer(Instant now, bool succeeded) {
     order_at_ = now + kPauseAfterFailedOrder;
     return;
   }
-  // If a new request has come meanwhile, advance() sets this again before the next order.
+  // If a new request has arrived meanwhile, advance() sets this flag again before the next order.
   if (request == 0) facts_.may_be_lowered = false;
   context_.actions.emplace_back(
       Remark{request != 0 ? "going on alone: writes do not wait for a replica, and there is no "
@@ -175,8 +175,8 @@ void CandidateCopies::on_answer(Instant now, bool succeeded) {
                           : "writes wait for a replica again"});
 }
 
-// A successor has its predecessor's unreplicated writes, which makes two copies of them. If that is
-// still too few, the successor takes over the duty to hold the other replicas back.
+// A successor makes two copies of its predecessor's unreplicated writes. If --copies needs more,
+// the successor marks them as unreplicated too, so that no replica leads without them.
 void CandidateCopies::on_promoted() {
   const Term* before = history_.view().last_promoted(1);
   if (context_.config.copies <= 2 || before == nullptr) return;

@@ -16,7 +16,7 @@ namespace conclave::election {
 // out --go-alone. The steps are always taken in this order:
 //
 //   1. An operator stores the request.
-//   2. The leader stores that it has unreplicated writes, which holds the replicas back.
+//   2. The leader stores that it has unreplicated writes, so that no replica leads without them.
 //   3. The leader orders its service to commit alone.
 //   4. When enough replicas have caught up and can acknowledge, the leader deletes the request.
 //   5. The leader orders its service to wait for replicas again.
@@ -32,8 +32,8 @@ class CandidateCopies {
 
   // Call this after every input, before add_to().
   void advance(Instant now);
-  // Sends the order that is due, if any. `is_entry_stored` says that the store has what add_to()
-  // has added most recently.
+  // Sends the order that is due, if any. `is_entry_stored` is true once the store has our status
+  // with the fields from the latest add_to().
   void send_order(Instant now, bool is_entry_stored);
   void on_answer(Instant now, bool succeeded);
   void on_promoted();
@@ -46,7 +46,7 @@ class CandidateCopies {
  private:
   // A position of this leader that its replicas have to reach.
   struct Goal {
-    std::uint64_t serial = 0;  // of the query that reads `position`
+    std::uint64_t serial = 0;  // the number of the query that reads `position`
     Instant since{};
     Rank position{};
   };
@@ -64,7 +64,7 @@ class CandidateCopies {
   const CandidateRole& role_;
 
   Entry::Alone facts_;
-  bool has_loaded_ = false;     // we have looked for the facts that an earlier process stored
+  bool has_loaded_ = false;     // we have looked for the state that an earlier process stored
   bool counts_copies_ = false;  // the service has reported its number of copies at some time
   std::int64_t request_ = 0;    // the revision of the request to go on alone, or 0 if none applies
   // While the service works on an order: the value of `request_` when that order was sent.
@@ -76,7 +76,7 @@ class CandidateCopies {
   // the time since which that replica has been failing, if it is.
   std::map<std::string, std::optional<Instant>> staying_;
   Instant expects_departure_until_{};
-  std::string wait_text_;  // what keeps the request in force, other than a replica that is behind
+  std::string wait_text_;  // why --go-alone stays in force, unless a replica merely lags
 };
 
 }  // namespace conclave::election

@@ -178,7 +178,7 @@ void CandidateCore::report(Enter enter) {
                  self.machine_.on_waiting();
                  self.listener_.waiting(self.turn_->key());
                }));
-  // A turn that resumes a paused term gets that term's state along with its key.
+  // When a paused term resumes, the claim adopts the term's published state along with its key.
   if (needed_key == turn_->key()) remove_state_after(turn_, state_key_of(needed_key));
 }
 
@@ -230,7 +230,7 @@ void CandidateCore::report(const Finished& finished) {
                           });
   }
   if (!finished.entry_key.empty()) session->remove_key({.key = finished.entry_key}, nullptr);
-  // A leader does not wait long for the deletion of its announcement, and the session lives on.
+  // Our `ready` key may still exist, and the caller's session lives on, so delete the key later.
   if (!finished.entry_key.empty() && turn && turn->fence().revision != 0) {
     remove_state_after(turn, Keys(turn->key().substr(0, turn->key().rfind('/'))).ready);
   }

@@ -1,15 +1,16 @@
+#include "conclave/failover/candidate/candidate_history.h"
+
 #include <algorithm>
 #include <chrono>
 #include <utility>
 #include <vector>
 
-#include "conclave/failover/candidate/candidate_history.h"
 #include "conclave/failover/rules/data_loss.h"
 
 namespace conclave::election {
 namespace {
 
-// A follower waits this long before it writes Keys::memory, to avoid conflicts with the leader.
+// A follower waits this long before it writes Keys::history, to avoid conflicts with the leader.
 constexpr Duration kFollowersWriteAfter = std::chrono::milliseconds(500);
 // These limits keep a transaction below the 128 operations that a store allows by default.
 constexpr std::size_t kRecordsMax = 50;

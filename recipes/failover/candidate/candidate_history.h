@@ -22,7 +22,7 @@ class CandidateHistory {
   void update(session::Moment moment);
   void write_if_due(Instant now);
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response);
-  // Stops waiting for any unanswered write, so that a restored store can be repaired at once.
+  // Stops waiting for any write in flight, so that a restored store can be repaired at once.
   void on_session_changed();
 
   // Records the candidate's own term. Also called after --resume or a cancelled hand-over.
@@ -41,8 +41,8 @@ class CandidateHistory {
   // Records a position that a leader in failsafe mode has sent over UDP during a store outage.
   void on_leader_position(TermId term, std::int64_t position);
 
-  // Once the candidate's entry says that it has unreplicated writes, the memory is written again.
-  // Other candidates notice a restore only by a lower serial, and only then write that entry back.
+  // Rewrites the history once our stored status reports unreplicated writes. Other candidates write
+  // that status back after a restore, but they detect a restore only by a lower History::serial.
   void note_unreplicated_writes(bool has_some, bool is_entry_stored);
   bool owes_new_serial() const { return rewrite_ == Rewrite::due || rewrite_ == Rewrite::sent; }
 

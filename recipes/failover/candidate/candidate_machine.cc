@@ -23,7 +23,7 @@ constexpr Duration kFinalReadingTimeout = std::chrono::seconds(5);
 
 // The first candidate in the queue logs and publishes why it waits only after this long.
 constexpr Duration kLoggedWaitMin = std::chrono::seconds(1);
-// The waits that are part of every failover are logged only if nobody has led for this long.
+// Waits that occur in every failover are logged only if nobody has led for this long.
 constexpr Duration kLoggedVacancyMin = std::chrono::seconds(3);
 
 TermEnd term_end_of(StopReason reason, bool is_preempted) {
@@ -111,7 +111,7 @@ void CandidateMachine::check_invariants(Moment moment) const {
   copies_.check_invariants();
   const bool acts = role_.state() == RoleState::promoting || role_.state() == RoleState::leading;
   CONCLAVE_CHECK(!acts || role_.is_healthy(), "an unhealthy leader is demoted");
-  // The remaining checks also involve what the store has said, which must not end a user's process.
+  // The remaining checks depend on the store's responses, which must never abort a user's process.
   if (!costly_checks_are_on) return;
   pause_.check_invariants();
   CONCLAVE_CHECK(!acts || place_.state() == PlaceState::holding || leads_without_key(),
@@ -130,7 +130,7 @@ void CandidateMachine::shorten_outage(Instant now) {
   if (!context_.config.is_remembered || snapshot == nullptr || !history_.is_current()) return;
   const bool is_demoted = role_.state() == RoleState::idle && history_.is_demoted() &&
                           role_.reason() != Reason::demotion_fails;
-  // The promises to a leader without a key would run out while it waited behind a restored key.
+  // If our key has expired, do not wait behind a restored key: the peers' promises would run out.
   if (is_demoted || leads_without_key()) {
     session_.end_sessions_of_predecessors(now, *snapshot, failsafe_.run());
   }
@@ -161,7 +161,7 @@ void CandidateMachine::follow_or_detach(Instant now, const Snapshot& snapshot) {
 
 void CandidateMachine::write_to_store(Instant now) {
   const Entry own = entry();
-  // A refused candidate leaves its record alone, which may be the evidence for the next refusal.
+  // After a refusal for a missing flag, keep our old record: the next refusal may depend on it.
   const bool is_recorded = context_.config.is_remembered && history_.has_read() && !lacks_flag_;
   session_.publish(now, own, is_recorded, published_role(), place_.key_in_queue());
   history_.note_unreplicated_writes(own.alone.has_unreplicated_writes, session_.is_written());
@@ -288,8 +288,8 @@ void CandidateMachine::note_wait(Instant now, const Verdict& verdict) {
   }
 }
 
-// Logs the two waits that note_objection() and note_wait() leave out, when they last. The first key
-// in the queue may belong to a dead process, which logs nothing until its lease expires.
+// Logs two waits that note_objection() and note_wait() omit, if they last long. The first key in
+// the queue may belong to a dead process, so nobody else might log why there is no leader.
 void CandidateMachine::log_long_vacancy(Instant now, const Verdict& verdict) {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (snapshot == nullptr || context_.config.copies == 0) return;
@@ -336,14 +336,14 @@ Entry CandidateMachine::entry() const {
   return entry;
 }
 
-// A failed demotion holds the other candidates back for as long as the record has that reason.
+// While our stored status reports a failed demotion, the other candidates may be unable to lead.
 void CandidateMachine::add_failed_demotion(Entry& entry) const {
   const auto record = history_.records().find(context_.candidate);
   if (!context_.config.service.cleans_up) {
-    // No later process would finish the demotion, so the record must not outlast this one.
+    // No later process would finish the demotion, so do not leave that reason behind on exit.
     if (context_.ending && entry.reason == Reason::demotion_fails) entry.set_reason(Reason::ending);
   } else if (history_.owes_demotion() && record != history_.records().end()) {
-    // This process has taken the demotion over, and must not erase what the earlier one has stored.
+    // This process has inherited the demotion, so keep the failure that the earlier process stored.
     if (record->second.reason == Reason::demotion_fails) entry.set_reason(Reason::demotion_fails);
     if (entry.reason == Reason::demotion_fails && entry.notes.copies == 0)
       entry.notes.copies = record->second.notes.copies;
@@ -474,7 +474,7 @@ SnapshotReader::Interest CandidateMachine::interest() const {
   if (config.is_remembered && config.rank_changes && is_vacant_) return Interest::entries;
   if (config.follows() || config.is_remembered || history_.view().pause) return Interest::queue;
   // Read the election once, so that a mistyped command says at once why it does not campaign. Wait
-  // until our status is written, which shows that we have the rights to the election's keys.
+  // until our status is written, which shows that we have permission for the election's keys.
   if (config.has_no_service && !history_.has_read() && session_.is_written())
     return Interest::signals;
   return place_.has_turn() && !session_.is_foreign() ? Interest::signals : Interest::none;
@@ -613,7 +613,7 @@ void CandidateMachine::on_get(Moment moment, std::uint64_t request,
 
 void CandidateMachine::on_txn(Moment moment, std::uint64_t request,
                               const Result<TxnResult>& response) {
-  // Each part ignores the answers to the other parts' requests.
+  // Each part ignores the responses to the other parts' requests.
   session_.on_txn(moment.now, request, response);
   place_.on_txn(moment.now, request, response);
   history_.on_txn(moment.now, request, response);

@@ -113,8 +113,8 @@ class CandidateMachine {
   bool is_vacant_ = true;     // the latest snapshot had no promoted leader
   bool is_drained_ = false;   // a rollout wants this candidate's host out of service
   std::string wait_text_;     // why we are first in the queue but do not lead yet
-  std::string vacancy_text_;  // what log_long_vacancy() has logged, while that still holds
-  std::string differences_;   // what log_differences() has last found
+  std::string vacancy_text_;  // the last message of log_long_vacancy(), while it still applies
+  std::string differences_;   // the last result of log_differences()
   std::optional<Instant> vacant_since_;
   std::optional<Instant> finishing_since_;
   Instant first_attempt_end_ = Instant::max();

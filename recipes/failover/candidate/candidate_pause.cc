@@ -208,8 +208,8 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
   return needs_guard;
 }
 
-// After --resume, our key moves from the pause's long lease back to the session's lease. This then
-// starts to resume our term. Returns true if it has started to, or if we are back in the queue.
+// After --resume, our key moves from the pause's long lease back to the session's lease. Once it
+// has moved, this function resumes our term. Returns true if it does, or if we are in the queue.
 bool CandidatePause::take_back(const Snapshot& snapshot) {
   if (!take_back_ || snapshot.queue.empty()) return false;
   const Place& head = snapshot.queue.front();

@@ -43,12 +43,12 @@ class CandidatePause {
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response);
   void on_grant(Instant now, const Result<Grant>& response);
 
-  // While the key of a promoted service may be on a lease that can expire, the watchdog is armed.
+  // Checks that the watchdog is armed whenever a promoted service's key may be on a normal lease.
   void check_invariants() const;
 
   // This candidate's queue key if it is the leader while failover is paused. Otherwise "".
   std::string kept_key() const;
-  // The queue key that --resume moves to the session's lease, until a turn has it. Otherwise "".
+  // The queue key that --resume is moving to the session's lease, until we watch it. Otherwise "".
   std::string arriving_key() const {
     return take_back_ && !take_back_->has_entered ? take_back_->key : "";
   }

@@ -104,9 +104,9 @@ bool CandidatePlace::is_forced_out() const {
 }
 
 // Handles a demotion that keeps failing, so the service might still accept writes. A forced
-// hand-over goes ahead anyway. In any other hand-over, the leader keeps its key. Otherwise it keeps
-// the key if the failure blocks the failover, because clients such as etcdctl read only the queue.
-// Once the candidate has ended or lost its term, its record holds the other candidates back.
+// hand-over goes ahead anyway. In any other hand-over, the leader keeps its key. It also keeps the
+// key if the failure must block a failover, because clients such as etcdctl read only the queue.
+// After the candidate has exited or lost its term, its stored status blocks the other candidates.
 void CandidatePlace::give_up_undemoted(Instant now) {
   if (is_forced_out()) {
     state_ = State::handing_over;
@@ -208,8 +208,8 @@ void CandidatePlace::on_turn(Instant now, const Result<Fence>& turn) {
   const bool stays = context_.config.stays();
   // `mismatch` means that our status key is gone, so write that key again.
   if (error.code == Errc::mismatch) session_.invalidate();
-  // A hand-over leaves our status key alone. So the loss of that key points to a restore, even if
-  // the store's revision has caught up since.
+  // A hand-over never deletes our status key. So if that key is gone, the store was probably
+  // restored, even if its revision has caught up since.
   if (error.code == Errc::mismatch) context_.end_after_restore({Errc::not_held, error.message});
   if (error.code == Errc::session_lost) context_.end_after_restore(error);
   // `not_held` means that a hand-over has deleted our queue key, so we normally rejoin at once.
@@ -221,8 +221,8 @@ void CandidatePlace::on_turn(Instant now, const Result<Fence>& turn) {
   }
 }
 
-// A leader leaves the queue after its demotion. While a term resumes, the service may be promoted
-// without a demotion to wait for, so that key is left to expire.
+// A leader leaves the queue after its demotion. While a term is resuming, the service may be
+// promoted with no demotion running yet, so our key is left to expire instead of being deleted.
 void CandidatePlace::on_turn_broken() {
   is_broken_ = true;
   if (state_ == State::resuming) return on_turn_lost();
@@ -363,7 +363,7 @@ void CandidatePlace::leave() {
 void CandidatePlace::on_left(const Result<void>& left) {
   if (state_ != State::leaving) return;
   state_ = State::out;
-  // After a hand-over the key is already gone, and a break has been reported as a lost term.
+  // Ignore the error if a hand-over has deleted the key, or an operator has broken our turn.
   const bool is_expected = last_term_ == StopReason::hand_over || is_broken_;
   if (!left && context_.ending && !context_.error && !is_expected) {
     context_.error = left.error();
@@ -456,7 +456,7 @@ void CandidatePlace::step_down_if_due(Instant now) {
   const DrainVerdict verdict = decide_drain(*snapshot, history_.view());
   const bool is_drained = verdict.kind != DrainVerdict::Kind::none;
   const Place* successor = verdict.successor;
-  // The rule for a last resort reads the stored entry, which may lag behind the service's report.
+  // relief_for_last_resort() reads our stored status, which may lag behind the service's report.
   const Entry* stored = snapshot->holder_of(key_);
   const bool are_copies_stored = !role_.notes().awaits_copies && stored != nullptr &&
                                  stored->notes.copies == role_.notes().copies;

@@ -71,7 +71,7 @@ class CandidatePlace {
   void on_waiting();
   void on_turn(Instant now, const Result<Fence>& turn);
   void on_turn_lost() { state_ = State::out; }
-  // An operator has broken our turn. Our key holds the next candidate back until we delete it.
+  // An operator has forced our term to end. The next candidate waits until we delete our key.
   void on_turn_broken();
   void on_left(const Result<void>& left);
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response);
@@ -95,7 +95,7 @@ class CandidatePlace {
   bool takes_back() const {
     return takes_back_ && state_ != State::out && state_ != State::leaving;
   }
-  // Whether this leader was elected as a last resort, and its service still asks to be one.
+  // Whether this leader was elected as a last resort, and its service still reports `last-resort`.
   bool seeks_relief() const { return was_last_resort_ && role_.notes().is_last_resort; }
   void on_promoted() { takes_back_ = false; }
   Situation::Stage stage() const;
@@ -153,10 +153,10 @@ class CandidatePlace {
   std::int64_t caught_up_request_ = 0;  // the revision of the request whose successor has caught up
   Instant has_turn_since_{};
   bool has_offered_key_ = false;  // a transaction that gives way may delete `key_` at any time
-  bool is_broken_ = false;        // an operator has broken the turn of `key_`
+  bool is_broken_ = false;        // an operator has forced the turn of `key_` to end
   bool takes_back_ = false;
   bool leads_without_key_ = false;
-  bool was_last_resort_ = false;  // when the candidate was elected
+  bool was_last_resort_ = false;  // the service reported `last-resort` when elected
   bool is_recording_ = false;     // the candidate has won, and waits until its term is stored
   // The candidate has served its only term. It exits unless the hand-over is cancelled.
   bool ends_unless_resumed_ = false;

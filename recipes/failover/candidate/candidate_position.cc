@@ -47,7 +47,7 @@ void CandidatePosition::convert_old_numbering(Rank& position, Provenance& proven
                         has_old_numbering(*own, facts_, position, provenance.history);
   latest_ = {position, provenance.history, converts};
   if (!converts) return;
-  // The service may also have writes of the term, but nothing shows how many.
+  // The service may also have writes from this term, but we cannot tell how many.
   const Renumbering& renumbering = renumbering_of(*own, facts_);
   latest_.history = renumbering.old_history;
   position = renumbering.first_position;
@@ -82,8 +82,8 @@ void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t se
   }
 }
 
-// A follow hook that has succeeded, and has changed the service's history, has given the service
-// the leader's history. That holds even under a name that the leader has not reported yet.
+// If the follow hook has succeeded and the service's history id has changed, the service now has
+// the leader's history. This is true even if the leader has not reported the new id yet.
 void CandidatePosition::note_followed_history(const Term* last) {
   if (last == nullptr || last->id != facts_.synced || history_before_following_.empty()) return;
   if (facts_.provenance.history != history_before_following_ && is_of_other_history(*last, facts_))
@@ -180,7 +180,7 @@ void CandidatePosition::load(const Entry& record) {
   }
   if (facts_.provenance.history == record.provenance.history)
     facts_.followed_history = record.followed_history;
-  // A reading from before the election was known may need a conversion, so it is repeated.
+  // A position that was read before we knew the terms may need converting, so read it again.
   const Term* own = last_term_if_own();
   if (own != nullptr && has_old_numbering(*own, facts_, facts_.position, facts_.provenance.history))
     queries_.on_hook_ended();
@@ -230,7 +230,7 @@ void CandidatePosition::note_terms() {
   if (own == nullptr || own->id != facts_.led.term) trend_ = Trend::constant;
   if (own == nullptr) return;
   if (facts_.led.term != own->id) {
-    // After a promotion that has failed, `own` is an earlier term again, and keeps its numbering.
+    // After a failed promotion, `own` is an earlier term again, so restore that term's numbering.
     const bool is_renumbered = !own->new_history.empty();
     facts_.led = {.term = own->id,
                   .position = is_renumbered ? own->position : Rank(),
@@ -249,7 +249,7 @@ void CandidatePosition::note_terms() {
 // service reports an id for its replication history.
 void CandidatePosition::note_renumbering(const Term& own, bool names_history) {
   const Rank before = std::max(facts_.led.position, names_history ? own.position : Rank());
-  // A converted position hides the drop.
+  // If convert_old_numbering() has replaced the earlier position, the drop is not visible.
   const bool counts_anew = facts_.position < before || before_promotion_.is_converted;
   if (!counts_anew) return;
   facts_.led = {.term = own.id,
@@ -274,8 +274,8 @@ void CandidatePosition::note_led_position(const Term& own) {
     note_renumbering(own, names_history);
     if (names_history) position_at_promotion_ = facts_.position;
   }
-  // A new name belongs to the term's history if the service says so, or if it appears in the term
-  // without a drop of the position.
+  // A new history id belongs to this term's history if the service reports that it does, or if the
+  // id changes during the term without a drop in the position.
   const bool is_known = !facts_.led.history.empty() && !is_of_other_history(own, facts_);
   if (facts_.led.is_renumbered && !name.empty() &&
       (is_known || (leads && facts_.position >= facts_.led.position))) {

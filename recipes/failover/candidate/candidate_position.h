@@ -21,9 +21,9 @@ class CandidatePosition {
   CandidatePosition(CandidateContext& context, const CandidateHistory& history,
                     const CandidateRole& role);
 
-  void take_limits();  // from the configuration
-  // Call this with each reading, before anything uses it. If the last leader's service has gone
-  // back to the history of its election, the reading becomes the first position of the term.
+  void take_limits();  // copies the lag limit and --copies from the configuration
+  // Call this with each position, before using it. If our service led last and has reverted to the
+  // history in which it was elected, the position is replaced by the first position of that term.
   void convert_old_numbering(Rank& position, Provenance& provenance);
   void on_position(Instant now, Rank position, std::uint64_t serial, Provenance provenance);
   void on_following(TermId term, bool succeeded);
@@ -88,16 +88,16 @@ class CandidatePosition {
   PositionQueries queries_{context_, role_};
   PositionLag lag_{context_, history_, role_, queries_};
   Entry facts_;  // our status, without the fields that the role, the queries and the lag fill in
-  // The last reading before this process last promoted the service. The first reading afterwards
-  // replaces it if that one names a history, because a promotion may begin to count anew.
+  // The last position before this process last promoted the service. If the first reading after the
+  // promotion has a history id, it replaces this value, since a promotion may reset the numbering.
   Rank position_at_promotion_;
   bool has_follow_failed_ = false;
   bool has_moved_ = false;   // the service has reported two different positions
   bool has_loaded_ = false;  // we have looked for the status that an earlier process stored
 
   Reported latest_;            // the latest successful reading
-  Reported before_promotion_;  // the latest one that no running hook had made outdated
-  // The last leader's name for its history, and our service's name when we first saw the leader's.
+  Reported before_promotion_;  // the latest reading that no hook had made outdated
+  // The last leader's history id, and our own service's id at the time when we first saw that one.
   std::string leaders_history_;
   std::string history_before_following_;
   bool has_just_followed_ = false;  // true from a successful follow hook until the next reading

@@ -9,7 +9,7 @@ namespace {
 
 // How long a demotion waits for the leader to be removed from the registry.
 constexpr Duration kWithdrawalTimeout = std::chrono::milliseconds(500);
-// A leader whose function returns at once must not flood the cluster with terms.
+// If the leader's function returns at once, this delay keeps it from flooding the store with terms.
 constexpr Duration kPauseAfterResigning = std::chrono::seconds(1);
 
 }  // namespace

@@ -14,7 +14,7 @@
 namespace conclave::election {
 
 // Tracks whether a leader's service has prepared for a requested hand-over. A request is identified
-// by its key's revision. The service prepares for one request at a time, so an answer always
+// by its key's revision. The service prepares for one request at a time, so a response always
 // belongs to `request_`, even if a newer request has been stored meanwhile.
 class Preparation {
  public:
@@ -47,8 +47,8 @@ class Preparation {
 // Tracks what a candidate's service is doing, and whether it can lead. This class sends the service
 // its orders and receives its reports (role.h). It sends nothing to the store.
 //
-// A demotion ends only when the service reports its end, and the service is not promoted before.
-// The watchdog has a deadline without a term only while the service is idle.
+// A demotion ends only when the service reports success, and no promotion begins until then. The
+// watchdog gets a deadline from guard() only while the service is idle.
 class CandidateRole {
  public:
   enum class State : std::uint8_t {

@@ -78,7 +78,7 @@ void CandidateSession::end_sessions_of_predecessors(Instant now, const Snapshot&
   if (earlier.empty()) return cold_start_.forget();
   const bool has_roster_ended =
       config.failsafe && context_.is_due_else_wake(now, cold_start_.observe(now, snapshot));
-  // The end of the roster is news that need not wait for the next regular check.
+  // When the last leader's peers turn out to have ended, revoke at once, not at the next check.
   const bool is_news = !std::exchange(had_roster_ended_, has_roster_ended) && has_roster_ended;
   if (!has_roster_ended && !config.is_gone && std::ranges::none_of(earlier, is_own)) return;
   if (!is_news && !context_.is_due_else_wake(now, revoke_predecessor_at_)) return;
@@ -171,7 +171,7 @@ void CandidateSession::on_txn(Instant now, std::uint64_t request,
   const bool may_go_without =
       context_.config.on_refusal == OnRefusal::omit_entry && !writer_->is_answered();
   if (written.error().code != Errc::permission_denied || !may_go_without) {
-    // The candidate ends, and its user's session would try for ever to delete a key that it lacks.
+    // The candidate will exit. Forget the key, or the caller's session would retry its deletion.
     const bool ends =
         context_.config.on_refusal == OnRefusal::end && !context_.config.opens_sessions();
     if (ends && !writer_->is_answered() && written.error().code == Errc::permission_denied)

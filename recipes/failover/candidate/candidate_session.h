@@ -87,7 +87,7 @@ class CandidateSession {
   Instant limited_until_{};
   Instant revoke_predecessor_at_{};  // the earliest time for the next check for dead processes
   ColdStart cold_start_;
-  bool had_roster_ended_ = false;  // what `cold_start_` said at the last check for dead processes
+  bool had_roster_ended_ = false;  // the result of `cold_start_` at the last check
 };
 
 }  // namespace conclave::election

@@ -71,7 +71,7 @@ void EntryWriter::add_announcements(Txn& txn) const {
   txn.success.emplace_back(std::move(guarded));
 }
 
-// Release 0.10 has stored stand-ins, and they have no lease that would remove them.
+// Deletes the extra records (stand-ins) that release 0.10 stored. They have no lease to expire.
 void EntryWriter::delete_stand_ins(Txn& txn) const {
   if (context_.config.copies == 0) return;
   const std::string prefix = context_.keys.stand_ins(context_.candidate);

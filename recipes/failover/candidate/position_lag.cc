@@ -15,7 +15,7 @@ namespace {
 // A candidate with a deadline stops waiting for better candidates this long before the deadline.
 constexpr Duration kCampaignTime = std::chrono::seconds(1);
 constexpr int kReadingsInStepMin = 5;
-// A service has hung if an answer to a position query comes this much later than usual.
+// A service counts as hung if it responds to a position query this much later than usual.
 constexpr Duration kHangMin = std::chrono::seconds(3);
 
 }  // namespace
@@ -121,8 +121,8 @@ void PositionLag::note_first_ttl(Instant now, const Entry& own, const Placement&
     first_ttl_ends_ = std::min(std::max(now, placement.may_enter_at) + config.ttl,
                                placement.deadline - std::min(kCampaignTime, left / 2));
   }
-  // What has brought our service back may be bringing better ones back too. So a service that is
-  // known to be behind waits for one TTL from its recovery, as it would from its start.
+  // Whatever restarted our service may be restarting better candidates too. So a service that is
+  // known to be behind waits for one TTL after its recovery, as it would after its start.
   const History& view = history_.view();
   const bool waits_anew =
       view.vacant_after() != 0 && (own.position < view.leader_position() || !is_in_sync(view, own));

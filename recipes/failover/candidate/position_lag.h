@@ -28,7 +28,7 @@ class PositionLag {
               PositionQueries& queries)
       : context_(context), history_(history), role_(role), queries_(queries) {}
 
-  // Call this before `own` and the queries learn of the reading.
+  // Call this before the new position is stored in `own` or passed to PositionQueries.
   void on_reading(Instant now, const Entry& own, Rank position, std::int64_t replay_lag);
   void on_session_opened() { first_ttl_ends_.reset(); }
   // `request` is the revision of a pending hand-over to this candidate, or 0.
@@ -72,7 +72,7 @@ class PositionLag {
   bool is_well_ = false;
   Instant recovered_at_{};
   TermId recovered_after_ = 0;  // the term before the latest failover in which it recovered
-  Duration answer_interval_{};  // between the last two answers to position queries
+  Duration answer_interval_{};  // the time between the last two responses to position queries
 };
 
 }  // namespace conclave::election

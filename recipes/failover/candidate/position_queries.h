@@ -8,8 +8,8 @@
 
 namespace conclave::election {
 
-// Asks the service for its position, and knows how recent the latest answer is. The queries are
-// numbered, because an answer counts only if its query began after the hook or term in question.
+// Asks the service for its position, and tracks how recent the latest response is. Queries are
+// numbered, because a response is fresh only if its query began after the last hook or term ended.
 class PositionQueries {
  public:
   PositionQueries(CandidateContext& context, const CandidateRole& role)
@@ -17,15 +17,15 @@ class PositionQueries {
 
   // Returns the number of the query.
   std::uint64_t ask(Instant now);
-  // Asks again, once the last query is answered and a short time has passed.
+  // Sends another query, once the last query has a response and a short time has passed.
   void poll(Instant now);
-  // Asks if a hook has ended since the last query began.
+  // Sends a query if a hook has ended since the last query began.
   void ask_after_hook(Instant now);
-  // Makes the position stale until it is read after the term `ended`, or 0 for none. Returns false
-  // if the last call has named the same term.
+  // Marks the position as stale until it is read after the end of the term `ended` (0 for no term).
+  // Returns false if the previous call named the same term.
   bool need_reading_after(TermId ended);
-  // Sends the query that need_reading_after() has made due. `is_awaited` says that a demoted leader
-  // waits for this candidate to catch up. Then, or with `repeats`, the position is polled.
+  // Sends the query that need_reading_after() has made due. `is_awaited` is true if a demoted
+  // leader waits for us to catch up. If `is_awaited` or `repeats` is true, the position is polled.
   void ask_after_term(Instant now, bool is_awaited, bool repeats);
   // `is_stale` says that a failover waits for a new reading of our position.
   void note_staleness(Instant now, bool is_stale);
@@ -37,7 +37,7 @@ class PositionQueries {
   bool has_answered(std::uint64_t serial) const { return answered_serial_ >= serial; }
   Instant answered_at() const { return answered_at_; }
   bool is_outdated() const;
-  // The term after whose end a query has begun and finished, even with an error, or 0.
+  // The ended term after which the position was last queried, even if the query failed. 0 if none.
   TermId read_after() const { return read_after_; }
   // Whether a failover has waited a whole TTL for a new reading. A query or a hook can hang even
   // though the health check passes.
@@ -50,7 +50,7 @@ class PositionQueries {
   std::uint64_t asked_serial_ = 0;
   std::uint64_t answered_serial_ = 0;
   std::uint64_t after_hook_serial_ = 0;  // the number of the first query after the last hook
-  std::uint64_t after_term_serial_ = 0;  // the same after the end of `to_read_after_`
+  std::uint64_t after_term_serial_ = 0;  // the first query after the term `to_read_after_`
   TermId to_read_after_ = 0;
   TermId read_after_ = 0;
   Instant answered_at_{};

@@ -112,7 +112,7 @@ struct ServiceNotes {
   std::int64_t copies = 0;
   bool can_set_copies = false;        // the service understands Order::Kind::set_copies
   bool counts_acknowledgers = false;  // the service has reported `acknowledgers`, even if as 0
-  // A last resort has just been promoted, and its check may yet report `copies`. Not stored.
+  // A `last-resort` service was just promoted, and its check may yet report `copies`. Not stored.
   bool awaits_copies = false;
 
   friend bool operator==(const ServiceNotes&, const ServiceNotes&) = default;

@@ -10,7 +10,7 @@ GoAloneMachine::GoAloneMachine(GoAloneConfig config)
     : OperatorMachine(config.name, config.deadline), config_(std::move(config)) {}
 
 void GoAloneMachine::step(Clocks clocks, const Snapshot& snapshot) {
-  // A write may have been applied although its answer was lost.
+  // A write may have been applied although its response was lost.
   if (may_be_stored_ && snapshot.alone && snapshot.alone_revision != earlier_request_) {
     is_stored_ = true;
   }
@@ -59,7 +59,7 @@ void GoAloneMachine::check_outcome(Instant now, const Snapshot& snapshot) {
   // The leader deletes the request when enough replicas have caught up.
   if (!snapshot.alone) return end(GoneAlone{.leader = leader->leader(), .is_alone = false});
   const Entry& entry = *leader->entry;
-  // The status follows the service's checks, so wait for one that has seen the new setting.
+  // The leader's status is updated by its health checks, so wait until it shows the new setting.
   if (!failure_ && entry.alone.confirmed_request == snapshot.alone_revision &&
       entry.notes.copies < entry.copies) {
     return end(GoneAlone{.leader = leader->leader(), .is_alone = true});

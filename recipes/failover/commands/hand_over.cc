@@ -135,7 +135,7 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
   if (successor == &head) {
     if (snapshot.acting_leader() != nullptr && is_ambiguous(snapshot, config_.successor))
       return fail(Errc::invalid_argument, config_.successor + kAmbiguousName);
-    // An earlier request for another successor may still be on its way.
+    // An earlier request for another successor may still be in flight.
     if (!config_.own_key.empty() ||
         (snapshot.acting_leader() != nullptr && bar_delayed_writes(now, snapshot))) {
       end(HandOver{.former = head.leader(), .leader = head.leader()});

@@ -19,7 +19,7 @@ struct HandOverConfig {
   // soon as the request is stored, without waiting for the successor's promotion.
   std::string own_key{};
   std::string drained_host{};   // the host that a rollout wants the leadership to leave
-  std::string key_namespace{};  // for messages, because a right names its keys in full
+  std::string key_namespace{};  // for messages, because permissions name keys in full
 };
 
 struct HandOverWarning {

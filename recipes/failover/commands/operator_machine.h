@@ -20,8 +20,8 @@ namespace conclave::election {
 // The base class of an operator's commands (machine/operation.h). It watches the election, sends
 // one request at a time, and lets the derived class choose each step from the newest snapshot.
 //
-// Each write that changes something is conditional on the memory key's revision in that snapshot.
-// So a delayed write cannot take effect after a later term has been stored, or a later pause.
+// Each write that changes something is conditional on the history key's revision in that snapshot.
+// So a delayed write cannot take effect after a later term or pause has been stored.
 template <class Outcome, class... OwnEvents>
 class OperatorMachine {
  public:
@@ -91,9 +91,9 @@ class OperatorMachine {
   OperatorMachine(const std::string& name, Instant deadline)
       : keys_(name), has_name_(!name.empty()), deadline_(deadline), reader_(name) {}
 
-  // Chooses the next step. Not called while a request is unanswered.
+  // Chooses the next step. Not called while a request is in flight.
   virtual void step(Clocks clocks, const Snapshot& snapshot) = 0;
-  // Receives the answer to send(), unless the store has refused with a permanent error.
+  // Receives the response to send(), unless the store has refused with a permanent error.
   virtual void on_written(const Result<TxnResult>& response) = 0;
   // Called when the deadline has passed, or the first read has not been answered in time.
   virtual void time_out() = 0;
@@ -109,16 +109,16 @@ class OperatorMachine {
     is_sending_ = true;
     actions_.push_back(std::move(request));
   }
-  // A write that got no answer, from this command or from an earlier one, can still be applied for
-  // as long as the memory key keeps its revision. So call this before telling the operator that
-  // something is already as requested. It returns true if no such write can be applied any more.
-  // Otherwise it changes the revision, and step() is called again.
+  // A write without a response, from this command or an earlier one, can still be applied while the
+  // history key keeps its revision. So call this before telling the operator that the election is
+  // already in the requested state. Returns true if no delayed write can be applied any more.
+  // Otherwise changes the revision and returns false, and step() is called again.
   bool bar_delayed_writes(Instant now, const Snapshot& snapshot) {
     const bool is_open =
         snapshot.history_revision != 0 && snapshot.history_revision == open_revision_;
     return !is_open || !touch_memory(now, snapshot);
   }
-  // Rewrites the memory key with the same content, or creates it empty. The key's new revision
+  // Rewrites the history key with the same content, or creates it empty. The key's new revision
   // makes every delayed write fail. Returns false if the store has refused an earlier rewrite, for
   // example because the user may only read.
   bool touch_memory(Instant now, const Snapshot& snapshot) {
@@ -190,11 +190,11 @@ class OperatorMachine {
   Instant send_at_ = Instant::max();
   Instant wake_at_ = Instant::max();
   std::string outage_;  // why the last read has not reached the cluster
-  // A write that was delayed in the network can still be applied while the memory key has this
+  // A write that was delayed in the network can still be applied while the history key has this
   // revision; see bar_delayed_writes().
   std::optional<std::int64_t> open_revision_;
   bool is_sending_ = false;
-  bool is_touching_ = false;  // the unanswered request is that of touch_memory()
+  bool is_touching_ = false;  // the request in flight comes from touch_memory()
   bool is_touch_refused_ = false;
   bool has_ended_ = false;
 };

@@ -71,7 +71,7 @@ void PauseMachine::pause(Clocks clocks, const Snapshot& snapshot) {
     return refuse(clocks.now, snapshot,
                   {Errc::would_block, "a hand-over is under way; nothing was done"});
   }
-  // Create the memory key first, so that a later --resume can bar our write if that is delayed.
+  // Create the history key first, so that a later --resume can cancel our write if it is delayed.
   if (snapshot.history_revision == 0 && touch_memory(clocks.now, snapshot)) return;
   has_begun_ = true;
   Txn txn;

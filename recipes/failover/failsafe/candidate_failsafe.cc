@@ -18,7 +18,7 @@ CandidateFailsafe::CandidateFailsafe(CandidateContext& context, CandidateHistory
   }
 }
 
-// Renewals are sent every tenth of the TTL, and an answer may take another tenth.
+// Renewals are sent every tenth of the TTL, and a response may take another tenth.
 Instant CandidateFailsafe::overdue_at(session::Moment moment) const {
   const CandidateConfig& config = context_.config;
   return moment.valid_until + config.failsafe.value().margin - config.ttl + config.ttl / 5;
@@ -37,7 +37,7 @@ void CandidateFailsafe::advance(session::Moment moment) {
   released_roster_ = is_due ? roster : 0;
   const Clearance present = clearance(moment.now);
   context_.wake_at(present.until);
-  // With --copies, the candidate keeps replicating meanwhile, and so gives no other sign of a wait.
+  // With --copies, log this wait: we keep replicating meanwhile, so nothing else would show it.
   const bool waits = present.kind == Clearance::Kind::promised && context_.config.copies != 0;
   if (waits && std::exchange(logged_wait_until_, present.until) < moment.now) {
     context_.actions.emplace_back(Remark{
@@ -53,8 +53,8 @@ void CandidateFailsafe::advance_as_leader(session::Moment moment) {
     return;
   }
   if (place_.state() != CandidatePlace::State::holding) return advance_without_key(moment);
-  // We have kept the secret that signs failsafe messages across a re-election. Other clients and
-  // candidates without failsafe mode cannot promise that, so start over with a new secret for them.
+  // The secret that signs failsafe messages was kept across a re-election. That is unsafe once
+  // another client or a candidate without failsafe mode is present, so start over with a new one.
   if (seeker_ && seeker_->has_outlasted_term() && !seeker_->may_outlast_term() &&
       promised_until_ <= moment.valid_until && role_.state() == CandidateRole::State::leading) {
     seeker_.reset();
@@ -166,7 +166,7 @@ void CandidateFailsafe::on_datagram(session::Moment moment, std::string_view byt
     if (answer) context_.actions.emplace_back(*std::move(answer));
     return;
   }
-  // Ignore answers that arrive after the leader's deadline, because the demotion is already due.
+  // Ignore responses that arrive after the leader's deadline, because the demotion is already due.
   if (context_.is_out_of_time(with_promises(moment))) return;
   seeker_->on_answer(bytes);
   if (seeker_->promised_until() <= promised_until_) return;

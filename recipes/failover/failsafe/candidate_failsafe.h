@@ -17,8 +17,8 @@ namespace conclave::election {
 // candidates promise over UDP not to lead; see README.md. This class drives PromiseSeeker and
 // PromiseKeeper, and computes the deadline. Without CandidateConfig::failsafe it does nothing.
 //
-// Only a leader asks for promises, and they are forgotten once its service has stopped. A candidate
-// releases a roster only after its own service has stopped and its own promise has ended.
+// Only a leader asks for promises, and it forgets them once its service has stopped. A candidate
+// confirms that the last leader has stopped only after its own service and promise have ended.
 class CandidateFailsafe {
  public:
   CandidateFailsafe(CandidateContext& context, CandidateHistory& history, const CandidateRole& role,

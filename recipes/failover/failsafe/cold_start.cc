@@ -6,7 +6,7 @@
 namespace conclave::election {
 namespace {
 
-// Whether the latest status from the address of `listed` comes from another process.
+// Whether the candidate `listed` has restarted: its newest status comes from another process.
 bool is_replaced(const Snapshot& snapshot, const Peer& listed) {
   const Entry* newest = nullptr;
   for (const Entry* entry : snapshot.running()) {
@@ -19,7 +19,7 @@ bool is_replaced(const Snapshot& snapshot, const Peer& listed) {
 bool is_roster_replaced(const Snapshot& snapshot) {
   if (!snapshot.roster || snapshot.history.terms.empty()) return false;
   const Roster& roster = *snapshot.roster;
-  // An address that the leader could not reach may be a private one, which many machines have.
+  // An address that the leader could not reach may be a private address that many hosts share.
   if (roster.fault != FailsafeFault::none || roster.peers.empty()) return false;
   if (roster.term != snapshot.history.terms.back().id) return false;
   if (!is_replaced(snapshot, roster.leader)) return false;
@@ -37,8 +37,8 @@ Instant ColdStart::observe(Instant now, const Snapshot& snapshot) {
   if (std::exchange(roster_revision_, snapshot.roster_revision) != snapshot.roster_revision) {
     replaced_since_ = now;
   }
-  // A living leader puts new processes on its roster as soon as it sees them. It gets a tenth of
-  // the TTL for that, which is also what it allows for the answer to a renewal.
+  // A live leader adds new processes to its peer list as soon as it sees them. Allow a tenth of the
+  // TTL for that write, which is as long as the leader allows for a response to a lease renewal.
   return replaced_since_ + snapshot.roster.value().ttl / 10;
 }
 

@@ -54,7 +54,7 @@ class UdpLink final : public FailsafeLink {
   }
 
  private:
-  // The thread begins before start(), which could not report that there is none.
+  // The constructor starts this thread, because start() cannot report a failure to create it.
   void listen(const std::stop_token& stop) const {
     const StopEvent stopped(stop);
     const auto waiting = std::make_shared<std::atomic<int>>(0);

@@ -10,18 +10,18 @@
 
 namespace conclave::election {
 
-// One datagram between a leader and a peer. An answer repeats the request's `run` and `asked_at`.
+// One datagram between a leader and a peer. A response repeats the request's `run` and `asked_at`.
 //
 // Replaying a message has no effect. The signing secret changes after each demotion, `run` names
 // one process of the peer, and a peer ignores a request unless it is the newest so far. A peer's
-// promise not to lead is timed from `asked_at`, however late the answer arrives.
+// promise not to lead is timed from `asked_at`, however late the response arrives.
 struct FailsafeMessage {
   enum class Kind : std::uint8_t {
     request = 1,  // asks the peer to promise not to lead
     probe = 2,    // the leader can reach the cluster, and only tests that the peer answers
     promise = 3,
-    refusal = 4,   // the peer gives no promise; this is also the answer to a probe
-    position = 5,  // `run` carries the leader's replication position; no answer is sent
+    refusal = 4,   // the peer gives no promise; also the response to a probe
+    position = 5,  // `run` carries the leader's replication position; no response is sent
   };
   // A datagram has a version byte, the three fields below, and an HMAC-SHA256 of all that.
   static constexpr std::size_t kBytes = 1 + 1 + 8 + 8 + 32;

@@ -15,7 +15,7 @@
 namespace conclave::election {
 
 // The leader's side of failsafe mode, from its promotion to its demotion; see README.md. It chooses
-// the peers, asks them to promise not to lead, and tracks their answers. It does no I/O.
+// the peers, asks them to promise not to lead, and tracks their responses. It does no I/O.
 class PromiseSeeker {
  public:
   // `blank` is the initial Roster, with no peers. `margin` is the allowance for clock drift.
@@ -29,7 +29,7 @@ class PromiseSeeker {
 
   std::vector<Datagram> ask(Instant now, FailsafeMessage::Kind kind);
   std::vector<Datagram> report_position(Instant now, std::int64_t position) const;
-  // Ignores bytes that are not a peer's answer. Do not call this after the leader's deadline.
+  // Ignores bytes that are not a peer's response. Do not call this after the leader's deadline.
   void on_answer(std::string_view bytes);
 
   // Whether the peers' promises not to lead stay valid after this leader's re-election. That is

@@ -56,8 +56,8 @@ bool RunningMark::is_absent(std::int64_t pid) const {
 
 void recognize_predecessors(CandidateConfig& config, std::shared_ptr<const RunningMark> mark) {
   const MachineIdentity here = MachineIdentity::of_this_process();
-  // Publish this machine's identity only if our socket is bound. Otherwise another process on this
-  // machine would find no socket, conclude that we had died, and end our term.
+  // Publish this host's identity only if our socket is bound. Otherwise another process on this
+  // host would find no socket, conclude that we had died, and end our term.
   if (mark->is_visible()) config.runs_on = here.encode();
   config.is_gone = [mark = std::move(mark), here](const std::string& runs_on, std::int64_t pid) {
     return here.covers(runs_on) && mark->is_absent(pid);

@@ -36,7 +36,7 @@ class RunningMark {
   UniqueFd socket_;
 };
 
-// Lets a restarted candidate check that its previous process on this machine has exited, so that it
+// Lets a restarted candidate check that its previous process on this host has exited, so that it
 // need not wait for that process's lease to expire. `config` keeps `mark` alive.
 void recognize_predecessors(CandidateConfig& config, std::shared_ptr<const RunningMark> mark);
 

@@ -11,14 +11,14 @@ namespace conclave::election {
 // operator has used --go-alone or has changed the service's settings. Such writes are called
 // *unreplicated*. holders.h decides who may lead after that leader.
 
-// Whether a leader's service with these notes may wait for fewer than `copies` servers. Hooks that
-// report no number of copies can say that only by `last-resort`.
+// Whether the leader's service may acknowledge a write that fewer than `copies` servers have. If
+// its hooks report no number of copies, a report of `last-resort` counts as too few.
 bool commits_with_too_few(const ServiceNotes& notes, std::int64_t copies);
 // Whether the candidate may have acknowledged writes, as a leader, that too few others have.
 bool has_unreplicated_writes(const Entry& entry);
 
-// Whether the stored request to go on alone still applies. A request lasts through further terms of
-// the leader that it was made to, and lapses when another candidate is promoted.
+// Whether the stored --go-alone request still applies. The request stays valid if the same leader
+// is re-elected, and lapses when another candidate is promoted.
 bool is_asked_to_go_alone(const Snapshot& snapshot, const History& history);
 // Returns why the leader cannot go on alone, or "" if it can. The election must have a leader.
 std::string why_not_alone(const Snapshot& snapshot);

@@ -10,15 +10,15 @@
 namespace conclave::election {
 namespace {
 
-// A number from a service that names no history may be a priority.
+// If the service reports no history id, its number may be a priority rather than a position.
 bool has_data(const Entry& entry) {
   return entry.position > 0 && !entry.provenance.history.empty();
 }
 
 struct Evidence {
-  // A position that the service has had. If none is known, only an empty service shows a loss.
+  // A position that the service once had. If this is unknown, only an empty service counts as loss.
   Rank had;
-  bool is_comparable = false;  // the keeper's position counts the same writes as the service's
+  bool is_comparable = false;  // the other candidate's position counts the same writes
 };
 
 // Returns nullopt if the service's position cannot show a loss.
@@ -28,30 +28,30 @@ std::optional<Evidence> evidence_at(Occasion occasion, const History& history, c
   const Rank fallen_from = entry.has_fallen_position() ? entry.highest_position : Rank();
   switch (occasion) {
     case Occasion::re_election:
-      // A keeper may be ahead by writes that a failover has abandoned. So the leader has lost data
-      // only if it lacks what it was promoted with.
+      // `keeper` may be ahead only by writes that a failover has abandoned. So the leader has lost
+      // data only if it is below the position that it had at its promotion.
       if (history.empty() || entry.led.is_renumbered) return std::nullopt;
       return Evidence{position_at_promotion, keeper.provenance.history == history};
     case Occasion::election_within_lag: {
-      // The maximum lag judges a partial loss. If the last term began to count anew, 0 is no sign
-      // of a loss, and an empty service is out of sync.
+      // A partial loss is left to the check of max_lag. If the last term reset the numbering,
+      // position 0 does not indicate a loss, and an empty service is out of sync anyway.
       const Term* last = history.last_promoted();
       const bool had_data = last != nullptr && last->has_ended() && history.leader_position() > 0;
       if (history.empty() || !had_data || !last->new_history.empty()) return std::nullopt;
       return Evidence{};
     }
     case Occasion::resume:
-      // Each fall is recorded during a pause, so a service that has not fallen has lost nothing.
+      // During a pause every drop in position is recorded, so no drop means that nothing was lost.
       if (!fallen_from) return std::nullopt;
       return Evidence{fallen_from, is_in_sync(history, keeper)};
     case Occasion::upgrade:
-      // A false alarm only delays the rollout, so any server with data counts as a keeper.
+      // A false alarm only delays the rollout, so compare with any server that has data.
       return Evidence{fallen_from, has_data(keeper)};
   }
   return std::nullopt;
 }
 
-// Returns the keeper that `counts` and has the most of the data that `entry` has lost, or null.
+// Returns the candidate that satisfies `counts` and has most of `entry`'s lost data, if any.
 template <class Predicate>
 const Entry* best_keeper(Occasion occasion, const History& history,
                          const std::map<std::string, Entry>& records, const Entry& entry,

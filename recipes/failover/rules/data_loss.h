@@ -26,15 +26,15 @@ enum class Occasion : std::uint8_t {
   re_election,          // the last leader campaigns again, without a maximum lag
   election_within_lag,  // any candidate campaigns, with a maximum lag
   resume,               // a pause is about to end
-  upgrade,              // a rollout wants to restart the keeper's machine during a pause
+  upgrade,              // a rollout wants to restart the host of `keeper` during a pause
 };
 
 // Whether the service of `entry` has lost data that the service of `keeper` still has. That is so
-// if the keeper is ahead, and the service is empty or has fallen below a position that it has had.
+// if `keeper` is ahead, and `entry` is empty or has dropped below one of its earlier positions.
 // Only Occasion::re_election uses `position_at_promotion`, which is empty if it is unknown.
 bool has_lost_data_of(Occasion occasion, const History& history, const Entry& entry,
                       const Entry& keeper, const Rank& position_at_promotion = {});
-// Of the candidates for which that is true, running or not, returns the one with the most data.
+// Of all known candidates for which has_lost_data_of() is true, returns the one with the most data.
 const Entry* keeper_of_lost_data(Occasion occasion, const History& history,
                                  const std::map<std::string, Entry>& records, const Entry& entry);
 

@@ -18,10 +18,10 @@ bool demotion_blocks_failover(const Entry& entry) {
 }
 
 const Entry* undemoted_leader(const History& history, const std::map<std::string, Entry>& records) {
-  // A promotion that has failed may have been half done, so its term counts too.
+  // A failed promotion may have been partly carried out, so its term counts too.
   for (const Term& term : std::views::reverse(history.terms)) {
     const auto record = records.find(term.candidate);
-    // Nobody has followed such a term, so its service cannot get the copies that a write needs.
+    // No replica follows an unpromoted leader, so with --copies it cannot acknowledge a write.
     if (!term.promoted && record != records.end() && record->second.copies >= 2) continue;
     if (term.has_ended() && history.awaits_demotion(term) && record != records.end() &&
         demotion_blocks_failover(record->second)) {

@@ -17,9 +17,9 @@ inline constexpr const char* kFailedDemotionAdvice =
 // Whether the candidate's flags accept the loss of writes in a failover.
 bool is_asynchronous(const Entry& entry);
 
-// Whether the candidate's demotion fails, and no other service may be promoted beside its service.
-// That is allowed if the service has reported that its writes wait for replicas, because those
-// detach before a failover. It is also allowed if the site has chosen asynchronous replication.
+// Whether the candidate's demotion keeps failing, and no other service may be promoted meanwhile. A
+// failover is still allowed if the service has reported that its writes wait for replicas, because
+// the replicas detach first. It is also allowed if the site has chosen asynchronous replication.
 bool demotion_blocks_failover(const Entry& entry);
 
 // Returns the record of a candidate whose term has ended, and whose demotion blocks the failover.

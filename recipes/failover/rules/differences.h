@@ -12,8 +12,8 @@
 namespace conclave::election {
 
 // Lists the settings that all candidates should share, and in which `own` differs from `leader`:
-// "--max-lag 5, but the leader has --max-lag 9". With `only_values`, it leaves out what has a
-// problem of its own in `conclave status`: --copies, and a flag that one of the two lacks.
+// "--max-lag 5, but the leader has --max-lag 9". With `only_values`, this omits the differences
+// that `conclave status` reports separately: --copies, and a flag that only one candidate has.
 inline std::string differences_from(const Entry& leader, const Entry& own, bool only_values) {
   std::vector<std::string> texts;
   const auto compare = [&](const std::string& flag, const auto& value_of) {

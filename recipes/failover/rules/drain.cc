@@ -19,9 +19,9 @@ bool can_take_over(const History& history, const Entry& leader, const Entry& ent
          !entry.follow_runs() && (!leader.max_lag || entry.settings.rank_changes);
 }
 
-// The candidate that a rollout has drained last is done, so it need not hand over again. That
-// counts for more than the position of a replica that has caught up, but not for more than a
-// priority.
+// Prefers the candidate that a rollout has drained most recently: its host is finished, so it will
+// not have to hand over again. This preference outweighs differences in position among replicas
+// that have caught up, but does not outweigh a priority.
 const Place* successor_for_drain(const Snapshot& snapshot, const History& history,
                                  const Entry& leader) {
   const auto merit = [&](const Entry& entry) {
@@ -106,8 +106,8 @@ const Place* relief_for_last_resort(const Snapshot& snapshot, const History& his
   if (history.pause || !snapshot.ready || snapshot.ready->by_operator || snapshot.request) {
     return nullptr;
   }
-  // Without a number of copies, `last-resort` may only ask for another leader. A hand-over is safe
-  // in either case, because it is cancelled unless the successor gets every write.
+  // Without a number of copies, `last-resort` may mean that the service prefers another leader. A
+  // hand-over is safe in either case, as it is cancelled unless the successor gets every write.
   const bool knows_copies = leader->notes.copies != 0 || leader->alone.may_be_lowered;
   const bool is_alone =
       has_unreplicated_writes(*leader) || commits_with_too_few(leader->notes, leader->copies);
@@ -122,7 +122,7 @@ DrainVerdict decide_drain_of(const std::string& candidate, const Snapshot& snaps
   const auto own = snapshot.drains.find(candidate);
   if (own == snapshot.drains.end() || snapshot.head() == nullptr) return {};
   if (drain_of_head(snapshot) == &own->second) return decide_drain(snapshot, history);
-  // The candidate does not lead now, but a leader change that is under way could still elect it.
+  // The candidate does not lead now, but a leader change in progress could still elect it.
   const bool is_open = snapshot.acting_leader() == nullptr || snapshot.pending_request() != nullptr;
   if (is_open && !history.pause) return {DrainKind::wait, "a hand-over is under way"};
   return {};

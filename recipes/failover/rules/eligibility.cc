@@ -19,8 +19,8 @@ bool judges_positions(const Snapshot& snapshot) {
   if (last == nullptr) return is_one_running;
   const auto record = snapshot.records.find(last->candidate);
   if (record == snapshot.records.end()) return is_one_running && !last->candidate.empty();
-  // If all candidates with a position have stopped, the name may have been given to another
-  // service. But these two settings say that the election must wait for the stopped candidates.
+  // If all candidates with a position have stopped, the election's name may be in use for another
+  // service. But --max-lag and --failsafe mean that we must wait for the stopped candidates.
   const bool is_awaited = record->second.max_lag || !record->second.failsafe.address.empty();
   return has_position(&record->second) && (is_one_running || is_awaited);
 }

@@ -10,8 +10,8 @@
 namespace conclave::election {
 
 // Why the candidate never leads, whatever its health and its data, and even with --force. Returns
-// Reason::none if nothing bars it. This goes by the candidate's settings, because a candidate that
-// has stopped, or has not read the election yet, may not have published that reason.
+// Reason::none if it may lead. This uses the candidate's settings, not its published reason, which
+// may be missing if the candidate has stopped or has not read the election yet.
 Reason bar_to_leading(const Snapshot& snapshot, const Entry& entry);
 
 // Each value includes the ones before it.
@@ -33,10 +33,10 @@ bool may_enter(const Snapshot& snapshot, std::string_view entry_key);
 // Unlike a replica with --never-lead, a bystander takes no part in failsafe mode.
 //
 // While the present or last leader has no position, nobody is a bystander. So an election can move
-// to hooks one machine at a time.
+// to hooks one host at a time.
 bool is_bystander(const Snapshot& snapshot, const Entry& entry);
 
-// Whether a key in the queue, which has no entry, belongs to a lock. Such a key never leads.
+// Whether a queue key without a status key belongs to a lock. The owner of a lock never leads.
 bool is_lock_key(std::string_view key, std::string_view value);
 inline bool is_lock(const Place& place) {
   return !place.entry && is_lock_key(place.kv.key, place.kv.value);

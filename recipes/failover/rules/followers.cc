@@ -10,7 +10,7 @@ namespace conclave::election {
 std::string why_writes_would_wait(const Snapshot& snapshot, const Entry& leader,
                                   const std::string& successor) {
   const std::string words = "could not follow " + successor + ";";
-  // A drained leader is about to go down.
+  // Do not count a leader whose host a rollout is about to take out of service.
   std::int64_t copies = leader.is_drained ? 0 : 1;
   std::string refusal;
   for (const Entry* entry : snapshot.running()) {

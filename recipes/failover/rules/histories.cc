@@ -7,7 +7,7 @@
 namespace conclave::election {
 namespace {
 
-// A candidate that still reports a name from before these counts as out of sync.
+// How many former ids of a history are kept. A candidate with an older id counts as out of sync.
 constexpr std::size_t kEarlierNamesMax = 8;
 
 }  // namespace
@@ -34,8 +34,8 @@ bool has_old_numbering(const Term& term, const Entry& leader, const Rank& positi
                        const std::string& history) {
   const Renumbering& renumbering = renumbering_of(term, leader);
   if (renumbering.old_history.empty() || position < renumbering.old_position) return false;
-  // A service that has restarted in its term may name no history until it has been demoted. The
-  // jump of its position then shows the old numbering.
+  // A service that has restarted during its term may report no history id until it is demoted. In
+  // that case, a jump in its position shows that it uses the old numbering again.
   if (history.empty()) return leader.position < renumbering.old_position;
   return history == renumbering.old_history;
 }

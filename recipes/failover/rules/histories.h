@@ -20,9 +20,9 @@ const Renumbering& renumbering_of(const Term& term, const Entry& entry);
 // leader began a new history in `term`, and the candidate reports none of that history's names.
 bool is_of_other_history(const Term& term, const Entry& entry);
 
-// Whether the service of the term's `leader` has gone back to the history that it had when it was
-// elected, as after a restart, and has all the data that it had then. `position` and `history` are
-// a new reading, and `leader` has the reading before it.
+// Whether the service of the term's `leader` has reverted to the history in which it was elected,
+// as after a restart, and still has all its data from that time. `position` and `history` are the
+// new reading, and `leader` holds the previous reading.
 bool has_old_numbering(const Term& term, const Entry& leader, const Rank& position,
                        const std::string& history);
 

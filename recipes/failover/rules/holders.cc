@@ -22,7 +22,7 @@ bool is_holder_of(const std::set<std::string>& leaders, const Entry& entry) {
   });
 }
 
-// Whether the candidate is the term's winner or may have replicated it, and is past its start.
+// Whether the candidate won `term` or may have replicated its winner, and has data from that term.
 bool may_have_writes_of(const Term& term, const Entry& entry) {
   return is_holder_of({term.candidate}, entry) && entry.position > term.chosen_at;
 }
@@ -89,8 +89,8 @@ bool Holders::shares_history(const Entry& entry) const {
          terms_of_history_.contains(entry.synced) || promoted_leaders_.contains(entry.candidate);
 }
 
-// Between two terms of one leader, another winner may have been promoted without recording it. Its
-// writes then have the same positions as those that the leader has acknowledged since.
+// Between two terms of one leader, another candidate may have been promoted without recording it.
+// That candidate's writes then have the same positions as the leader's later acknowledged writes.
 bool Holders::has_comparable_position(const Entry& entry) const {
   if (!shares_history(entry)) return false;
   if (deciding_ == nullptr || !entry.settings.must_follow) return true;
@@ -178,7 +178,7 @@ const Entry* Holders::lone_leader_ahead_of(const Entry& own) const {
                             !leader.has_fallen_position() && term.promoted;
       if (!is_final || own.position < leader.position) return &leader;
     }
-    // Whoever led or followed in this term has all that earlier terms have acknowledged.
+    // A candidate that led or followed in this term has all acknowledged writes of earlier terms.
     const bool took_part = term.candidate == own.candidate || term.id == own.synced;
     if (&term == deciding_ || (term.promoted && took_part)) break;
   }
@@ -186,8 +186,8 @@ const Entry* Holders::lone_leader_ahead_of(const Entry& own) const {
 }
 
 bool Holders::is_current(const Entry* running) const {
-  // A low position counts even while the follow hook runs, which makes it outdated. If the leader
-  // failed now, that hook would not bring the lost data back.
+  // A drop in the position counts even while the follow hook runs and the position is outdated. If
+  // the leader failed now, the hook could not bring the lost data back.
   return running != nullptr && running->copies != 0 && !running->reading.is_missing &&
          running->position >= running->highest_position && has_comparable_position(*running);
 }
@@ -234,7 +234,7 @@ Result<const Entry*> source_of_limits(const Snapshot& snapshot, const Entry* lea
   if (leader != nullptr && (leader->max_lag || leader->settings.is_asynchronous)) {
     return (leader->copies != 0 ? can_count : own.settings.rank_changes) ? leader : nullptr;
   }
-  // The default would end this site's failover. A site of one machine has none to lose.
+  // The default of --copies 2 would stop failovers at this site. A single host has no failover.
   if (leader != nullptr && heir.has_default && leader->notes.copies == 1 &&
       (leader->candidate != own.candidate || snapshot.records.size() > 1)) {
     return Error{Errc::refused,
@@ -242,7 +242,7 @@ Result<const Entry*> source_of_limits(const Snapshot& snapshot, const Entry* lea
                      "can lose writes; accept that with --max-lag N or --copies 1, or make its " +
                      "writes wait for a replica and give --copies 2"};
   }
-  // The candidate on which the flag was forgotten may be the first to lead.
+  // We may be the first to lead, with --copies forgotten. So also look at the other candidates.
   for (const Entry* other : snapshot.running()) {
     if (can_count && other->copies > own.copies) return other;
   }

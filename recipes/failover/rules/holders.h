@@ -27,7 +27,7 @@ inline constexpr std::string_view kAnyUpstream = "?";
 // holders of later terms count as its holders too.
 class Holders {
  public:
-  // `memory` and `records` must outlive this object.
+  // `history` and `records` must outlive this object.
   Holders(const History& history, const std::map<std::string, Entry>& records, std::int64_t copies);
 
   // The last term that may have acknowledged a write. Null if no leader has been promoted yet.
@@ -43,7 +43,7 @@ class Holders {
   std::vector<std::string> possibly_ahead_of(const Entry& own) const;
 
   // Returns a former leader that may have unreplicated writes (alone.h) that `own` lacks, or null.
-  // No number of other reports can make up for that leader's. It is `own` if `own` has lost them.
+  // Only that leader's position can rule this out. Returns `own` if `own` has lost such writes.
   const Entry* lone_leader_ahead_of(const Entry& own) const;
 
   // Whether another candidate could take over if the current leader failed now.
@@ -55,8 +55,8 @@ class Holders {
  private:
   void add_earlier_terms_of_same_leader();
   // Whether the candidate has led, or synced with a leader, in or after the last term that may have
-  // acknowledged a write. It may have diverged since, and then cannot lead. But it may still have
-  // acknowledged writes, so the others must reckon with it.
+  // acknowledged a write. If it has diverged since, it cannot lead. But it may still have
+  // acknowledged writes, so the other candidates must compare their data with it.
   bool shares_history(const Entry& entry) const;
   std::int64_t count_holders_of(const std::set<std::string>& leaders,
                                 const std::set<TermId>& terms) const;
@@ -81,15 +81,15 @@ struct Heir {
   bool can_detach = false;
   bool has_default = false;  // its hooks imply --copies 2
 };
-// Returns the candidate whose --copies and --max-lag `own` takes over, or null if it keeps its own.
-// `leader` is the last leader's record, if there is one. Errors: refused, naming the flag to give.
+// Returns the candidate from which `own` inherits --copies and --max-lag, or null if there is none.
+// `leader` is the last leader's record, if any. Fails with `refused` if the user must give a flag.
 Result<const Entry*> source_of_limits(const Snapshot& snapshot, const Entry* leader,
                                       const Entry& own, Heir heir);
 
 // Whether a candidate without --copies is ready to lead next. If the others stayed out of the queue
 // because of that flag, that candidate would be promoted, even if they have more data.
 bool is_copies_overruled(const Snapshot& snapshot);
-// Returns `own` as decide() must see it: without --copies if nobody leads and that is overruled.
+// Returns `own` for decide(), with --copies cleared if nobody leads and is_copies_overruled().
 Entry with_copies_in_force(const Snapshot* snapshot, Entry own);
 
 }  // namespace conclave::election

@@ -58,7 +58,7 @@ enum class Reason : std::uint8_t {
   better_in_queue,
   leader_returns,
 
-  // A later release has stored a reason that this one does not know.
+  // A later release has stored a reason that this release does not know.
   unknown,
 };
 
@@ -76,7 +76,7 @@ constexpr bool is_about_data(Reason reason) {
          reason == detaching || reason == may_lack_writes || reason == not_on_roster ||
          reason == demotion_awaited;
 }
-// The reasons that bar_to_leading() gives, for `status`, which sees only the published reason.
+// Whether bar_to_leading() can return `reason`. `status` needs this, as it sees only the reason.
 constexpr bool is_bar(Reason reason) {
   return reason == Reason::no_service || reason == Reason::never_leads;
 }

@@ -8,7 +8,7 @@ namespace conclave::election {
 namespace {
 
 constexpr Duration kReplayDelayMax = std::chrono::seconds(1);
-// A leader judges its successor's replay over this time, and accepts a backlog of this length.
+// A leader samples its successor's replay at this interval, and accepts one interval's backlog.
 constexpr Duration kSampleInterval = std::chrono::seconds(3);
 
 // `lag` must not be negative. The result cannot overflow.
@@ -63,10 +63,10 @@ void ReplayWait::observe(Instant now, const Entry& successor, bool is_prepared) 
   const std::optional<Sample> before = std::exchange(sample_, sample);
   if (!before) return;
   const std::int64_t progress = lag_of(before->applied, sample.applied);
-  // A lag that has just halved is about to vanish, which is worth the wait.
+  // If the lag has just halved, it is about to vanish, so keep waiting.
   if (lag <= progress && lag > before->lag / 2) is_over_ = true;
-  // A replay that stands still, as when a query holds it up, shows nothing about its speed. Only
-  // the service's hook can tell whether such a backlog is small.
+  // If the replay is stalled, for example by a query, its speed is unknown. Only the service's
+  // before-hand-over hook can then tell whether the backlog is small.
   if (progress == 0 && is_prepared) is_over_ = true;
 }
 

@@ -15,11 +15,11 @@ namespace conclave::election {
 
 // How long a leader keeps serving while it waits for its successor's replay.
 inline constexpr Duration kReplayTimeout = std::chrono::seconds(30);
-// The Signal::refusal of a hand-over that has waited for kReplayTimeout in vain.
+// The Signal::refusal of a hand-over whose successor is still replaying after kReplayTimeout.
 inline constexpr std::string_view kSlowReplayRefusal = "the successor has too much to replay";
 
-// Judges the speed of a service's replay from its readings. The unit of a lag is unknown, so the
-// judgement goes by time: a replay is slow if data is not applied within a second of being seen.
+// Estimates the speed of a service's replay from its positions. The lag's unit is unknown, so time
+// is used instead: a replay is slow if data is not applied within a second of being reported.
 class ReplayPace {
  public:
   void on_reading(Instant now, std::int64_t position, std::int64_t lag);
@@ -56,8 +56,8 @@ Entry ranked_by_replay(Entry entry);
 // confirm that it has applied nearly everything. A hand-over must be pending.
 bool awaits_replay(const Snapshot& snapshot);
 
-// A leader's wait for the replay of its successor, for one hand-over request. A replay that is
-// steadily a little behind never becomes prompt, but is no reason to refuse the hand-over.
+// Tracks a leader's wait for its successor's replay, for one hand-over request. A successor that is
+// always slightly behind never confirms its replay, but the hand-over should still go ahead.
 class ReplayWait {
  public:
   ReplayWait(Instant now, std::int64_t request)

@@ -118,7 +118,7 @@ const Place* successor_of_step_down(const Snapshot& snapshot, const History& his
   });
   const Place* best = better_than(preferred, history, kAnyRanking);
   if (best == nullptr) best = better_than(in_service, history, kAnyRanking);
-  // A lock is no successor. The hand-over then fails, and names the lock as what is in its way.
+  // A lock cannot be the successor. The hand-over then fails, and names the lock as the obstacle.
   if (best == nullptr && !snapshot.records.empty()) {
     std::erase_if(in_service.queue, [&snapshot](const Place& place) {
       return !snapshot.is_head(place.kv.key) && is_lock(place);

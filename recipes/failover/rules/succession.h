@@ -76,7 +76,7 @@ class Preemption {
   static constexpr std::int64_t kRoundsMax = 2;
   static constexpr Duration kStablePeriod = std::chrono::minutes(10);
 
-  // A priority that can change must exceed the leader's for `patience` before we ask to take over.
+  // A priority that can change must exceed the leader's for `timeout` before we ask to take over.
   explicit Preemption(Duration timeout) : timeout_(timeout) {}
 
   // Returns the request to send now, if any. `key` is this candidate's key in the queue.

@@ -342,8 +342,8 @@ Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
   return is_ahead ? Reason::recovery_awaited : Reason::none;
 }
 
-// When the first candidate stops waiting for a position, or for a better candidate. If --copies has
-// shown that it lacks nothing, the time that the election has already been vacant counts too.
+// The time at which the first candidate stops waiting for a position or a better candidate. If
+// --copies shows that it has every write, the time already spent without a leader counts too.
 Instant end_of_comparison(const Situation& at) {
   const Instant latest =
       at.has_turn_since + (at.own.max_lag || is_mixed(at) ? at.ttl : kEnteringTimeout);
@@ -351,13 +351,13 @@ Instant end_of_comparison(const Situation& at) {
   return std::min(latest, std::max(at.has_turn_since + kEnteringTimeout, at.vacant_since + at.ttl));
 }
 
-// When the wait for the position of `other` ends. With --copies, a replica that has seen the term
-// end but is slow to detach gets only a moment. The others get the full time: the last leader may
-// have writes that waited for no replica, and a silent candidate may know of terms that a restore
-// has removed.
+// The time at which the wait for the position of `other` ends. With --copies, we wait only briefly
+// for a replica that has seen the term end but is slow to detach. Other candidates get the full
+// timeout: the last leader may have unreplicated writes, and a silent candidate may know of terms
+// that a restore has removed.
 Instant end_of_wait_for_position(const Situation& at, const Entry& other) {
   const Instant until = end_of_comparison(at);
-  // A dead candidate must not overrule our --copies. It will report, fail or lose its lease.
+  // `other` disables our --copies, but may be dead. It will report, fail or lose its lease.
   const auto stored = at.records.find(at.own.candidate);
   const bool is_overruled = stored != at.records.end() && stored->second.copies > at.own.copies;
   if (is_overruled && other.copies == 0 && other.reason == Reason::none) return Instant::max();
@@ -374,14 +374,14 @@ std::optional<Verdict> wait_for_candidate(const Situation& at, const Entry& othe
   if (owes_position(at, other)) {
     return wait_for(Reason::position_awaited, &other, end_of_wait_for_position(at, other));
   }
-  // A candidate writes its queue key and its entry separately. The turn can be passed to it only
-  // when both have arrived.
+  // A candidate writes its queue key and its status key separately. We can give way to that
+  // candidate only when both keys have arrived.
   const bool has_entered =
       at.snapshot->place_of(other.key) != nullptr && can_lead(*at.snapshot, other, When::now);
   if (!has_entered && is_about_to_enter(at, other)) {
     return wait_for(Reason::better_entering, &other, end_of_comparison(at));
   }
-  // The end of a demotion lets all candidates into the queue at once, in any order.
+  // When a failed demotion finally succeeds, all candidates join the queue at once, in any order.
   if (other.reason == Reason::demotion_awaited &&
       Ranking::of(at.history, other) > Ranking::of(at.history, at.own)) {
     return wait_for(Reason::better_entering, &other, end_of_comparison(at));

@@ -392,7 +392,7 @@ const Signal* Snapshot::pending_request() const {
 
 const Place* Snapshot::acting_leader() const {
   if (queue.empty() || is_lock(queue.front())) return nullptr;
-  // The key of a broken leader may outlast its entry, and is then no foreign leader's.
+  // If an operator has forced a leader out, its key may outlast its status. It is not etcdctl's.
   const bool is_foreign = !queue.front().entry && !session::is_broken_leader(queue.front().kv);
   return ready || is_foreign ? &queue.front() : nullptr;
 }

@@ -26,7 +26,7 @@ namespace conclave::election {
 //   +elect/<name>/s/ready          Signal: the leader has been promoted, on its lease
 //   +elect/<name>/s/request        Signal: the leader is asked to hand over
 //   +elect/<name>/s/given          Signal: the first candidate has given way to a successor
-//   +elect/<name>/s/memory         Memory: past terms, and whether failover is paused; no lease
+//   +elect/<name>/s/memory         History: past terms, and whether failover is paused; no lease
 //   +elect/<name>/s/drain/<candidate>   Drain: a rollout wants the host out of service; no lease
 //   +elect/<name>/s/roster         Roster: the leader's peers in failsafe mode; no lease
 //   +elect/<name>/s/alone          Signal: an operator lets the leader go on alone; no lease
@@ -55,7 +55,7 @@ struct Keys {
   std::string drain(const Entry& entry) const;
   // The election-wide keys that have no lease, and so remain after all candidates have exited.
   std::vector<std::string> lasting() const { return {history, request, given, roster, alone}; }
-  // The common prefix of the keys of a candidate's stand-ins.
+  // The common prefix of a candidate's stand-ins, which are extra records from release 0.10.
   std::string stand_ins(const std::string& candidate) const { return records + candidate + "+"; }
 
   std::string queue;
@@ -72,7 +72,7 @@ struct Keys {
   std::string alone = signals + "alone";
 };
 
-// Extracts the election's name from an Entry key, a Keys::memory key or a Conclave queue key.
+// Extracts the election's name from an Entry key, a Keys::history key or a Conclave queue key.
 std::optional<std::string> election_of(std::string_view key);
 
 // A priority. nullopt ranks below every number: the priority is unknown, or a promotion has failed.
@@ -91,7 +91,7 @@ struct Entry {
     bool has_no_service = false;   // see CandidateConfig::has_no_service
     bool is_asynchronous = false;  // --copies 1
   };
-  // What the candidate takes part in. That depends on its settings, and an old record may lack it.
+  // The protocol features that the candidate uses. They depend on its settings, and on its release.
   struct Features {
     bool pacing = false;                 // followers may publish positions less often
     bool promises_across_terms = false;  // a promise not to lead survives a re-election
@@ -112,8 +112,8 @@ struct Entry {
     // every 20 s.
     bool keeps_up = false;
     bool is_detached = false;  // with --copies: the service has stopped replicating
-    // The service has reported a replay lag at some time, so a hand-over to it waits for the next
-    // field.
+    // True if the service has ever reported a replay lag. A hand-over to it then waits for
+    // `replayed_for_request`.
     bool has_replay_lagged = false;
     // The revision of a hand-over request, if the service has applied nearly all of its data since.
     std::int64_t replayed_for_request = 0;
@@ -123,8 +123,8 @@ struct Entry {
     // Stays set until enough replicas have caught up, or the service has followed another leader.
     bool has_unreplicated_writes = false;
     bool may_be_lowered = false;  // the service may still have the setting of --go-alone
-    // The revision of the request to go on alone that the service has carried out, and that of a
-    // request that it has failed to carry out.
+    // The revisions of the last --go-alone request that the service has carried out, and of the
+    // last request that has failed.
     std::int64_t confirmed_request = 0;
     std::int64_t failed_request = 0;
   };
@@ -171,8 +171,8 @@ struct Entry {
   // lower `position` means that data was lost. Empty unless `position` is lower or is outdated.
   Rank highest_position{};
   Provenance provenance{};  // `replay_lag` is 0 unless the replay is slow; see rules/replay.h
-  // The leader's name for its history when this candidate followed it, if the service came out of
-  // that with another name. It counts for as long as the service keeps that other name.
+  // The leader's history id at the time when this candidate followed it, if our service then
+  // reported a different id. This stays valid until our service's id changes again.
   std::string followed_history{};
   Reading reading{};
   Follower follower{};
@@ -224,7 +224,7 @@ struct CandidateName {
   bool matches(const Entry& entry) const;
 };
 
-// The leader's answer to a request for a hand-over.
+// The leader's response to a request for a hand-over.
 enum class RequestOutcome : std::uint8_t {
   pending,
   // The successor cannot take over, or the leader's service has refused. Nothing was demoted.

@@ -1,3 +1,5 @@
+#include "conclave/failover/stored/history.h"
+
 #include <algorithm>
 #include <array>
 #include <limits>
@@ -7,7 +9,6 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/digest.h"
-#include "conclave/failover/stored/history.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/turn/turn_key.h"
 
@@ -229,8 +230,8 @@ void History::make_latest(const Term& term) {
 void History::trim() {
   if (terms.size() <= kTermsMax) return;
   std::vector<Term> kept;
-  // A winner whose promotion is not recorded may have written all the same (rules/holders.h). Its
-  // first attempt since a promoted term says from which position on.
+  // A winner whose promotion is not recorded may still have accepted writes (rules/holders.h). Keep
+  // its first term since the last promoted term, which has the position where those writes begin.
   std::set<std::string> winners;
   for (std::size_t i = 0; i < terms.size(); ++i) {
     const Term& term = terms[i];

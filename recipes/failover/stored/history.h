@@ -47,7 +47,7 @@ enum class TermEnd : std::uint8_t {
 // What is known about a promotion that has reset the service's replication offsets, and so has
 // begun a new history. rules/histories.h uses it.
 struct Renumbering {
-  // The names that the leader's service gave to the new history before its latest one.
+  // The former ids of the new history, which the leader's service has since renamed.
   std::vector<std::string> earlier_names{};
   // At the promotion, the same data had `old_position` in `old_history`, and `first_position` in
   // the new history.
@@ -104,7 +104,7 @@ struct History {
   std::optional<Pause> pause{};
 
   Put put(const std::string& key) const;
-  // A malformed value decodes as an empty Memory.
+  // A malformed value decodes as an empty History.
   static History decode(std::string_view value);
 
   // These functions return null if there is no such term.

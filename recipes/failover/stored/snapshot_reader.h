@@ -25,7 +25,7 @@ namespace conclave::election {
 // PrefixFollower is not used, because a decision needs two prefixes (the queue and the entries) at
 // the same revision, and the user may lack permission to read the keys between them.
 //
-// The owner must forward all answers to SendGet, the notices of the watches with ids below
+// The owner must forward all responses to SendGet, the notices of the watches with ids below
 // kWatches, and on_timer().
 class SnapshotReader {
  public:
@@ -75,7 +75,7 @@ class SnapshotReader {
   std::uint64_t request_ = 0;
   bool reading_ = false;
   std::optional<GetResult> queue_;       // the queue, while the other keys are being read
-  std::optional<Snapshot> unconfirmed_;  // held back until a second read shows the same queue
+  std::optional<Snapshot> unconfirmed_;  // withheld until a second read shows the same queue
   std::int64_t watched_revision_ = 0;    // the latest revision that a watch has reported
   Instant retry_at_ = Instant::max();
   Backoff backoff_ = machine::kRetryBackoff;
