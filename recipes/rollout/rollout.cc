@@ -162,8 +162,8 @@ Result<void> carry_out(Store& store, const Keys& keys, SeenTimers& timers,
   return erased ? Result<void>() : erased.error();
 }
 
-// A host that is in touch answers a skip, and frees its permit once its script has ended. Frees the
-// permit of a host that stays silent.
+// A live host acknowledges a skip, and frees its permit once its script has ended. If the host does
+// not respond in time, this function frees the permit.
 Result<void> await_skipped_host(Store& store, const Keys& keys, SeenTimers& timers,
                                 const RolloutOrder& order) {
   const Instant deadline = store.executor().now() + kSkipResponseTime;
@@ -203,8 +203,8 @@ Result<void> end_drains(Store& store, const std::string& prefix, const std::stri
   }
 }
 
-// Reads the permits of all rollouts but `name`. If the user may not list the rollouts, this tries
-// those in `names`.
+// Reads the permits of all rollouts but `name`. Without permission to list the rollouts, reads only
+// the rollouts in `names`.
 Result<rollout::GroupSurvey> survey_other_plans(Store& store, const std::string& name,
                                                 std::set<std::string> names = {}) {
   const session::ScopedOptionalRight optional;
@@ -517,7 +517,7 @@ Result<void> Rollout::order(const RolloutOrder& given) const {
   if (!order.host.empty()) {
     const Result<std::string> id = rollout::find_host_of(*store_, name_, order.host);
     if (!id && id.error().code != Errc::not_found) return id.error();
-    // With a mistyped name, the host that was meant would upgrade.
+    // Refuse an unknown name: after a typo, the intended host would still upgrade.
     if (!id && !order.force && (order.kind == hold || order.kind == skip || order.kind == retire))
       return Error{Errc::invalid_argument,
                    id.error().message + "; if the name is right, add --force"};

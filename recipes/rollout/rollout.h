@@ -117,7 +117,7 @@ struct RolloutResult {
   // An optional warning about a successful upgrade. Rollout::status() shows it until the host
   // succeeds again, a new version starts, or an operator uses `forgive`.
   std::string warning{};
-  // What a failed upgrade has written, such as its errors. Rollout::status() shows the last 2 KiB.
+  // The output of a failed upgrade, such as its errors. Rollout::status() shows the last 2 KiB.
   std::string output{};
 
   friend bool operator==(const RolloutResult&, const RolloutResult&) = default;

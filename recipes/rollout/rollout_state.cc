@@ -31,7 +31,7 @@ constexpr int kWindowsAheadMax = 2000;
 // How long a host has to repeat its health check after a wave, if the plan has no deadline. This
 // exceeds the 10 minutes of the systemd timer, because some hosts check only when that timer fires.
 constexpr std::chrono::milliseconds kUsualRecheckTime = std::chrono::minutes(15);
-// How long a refusal that cannot be verified is shown. The packaged timers ask again sooner.
+// How long an unverifiable refusal is shown. The packaged systemd timers retry sooner.
 constexpr std::int64_t kPastRefusalShownMs = 2 * 3'600'000LL;
 constexpr std::string_view kWaitsForZone = "for room in its zone";
 
@@ -162,10 +162,10 @@ void add_holders(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms
   }
 }
 
-// What is known about the cause of a refusal that a host has reported.
+// Whether the cause of a host's reported refusal still applies.
 enum class Cause : std::uint8_t { holds, gone, unknown };
 
-// Judges a refusal whose host may have stopped waiting, and so cannot withdraw it.
+// Checks whether a refusal still applies. A host that has exited cannot withdraw its report.
 Cause cause_of(const HostReport& refusal, const RolloutState& state, const RolloutHost& host) {
   using enum RolloutReason;
   const auto is = [&refusal](auto... reasons) {
@@ -178,7 +178,7 @@ Cause cause_of(const HostReport& refusal, const RolloutState& state, const Rollo
   if (std::ranges::any_of(state.obstacles, is, &RolloutRefusal::reason)) return Cause::holds;
   if (is(not_listed)) return holds_if(!is_in_plan(plan, host.id));
   if (is(no_drain_host)) return holds_if(!plan.keep_up.empty());
-  // These depend on the host's instances, zone or local time, which the report does not have.
+  // These reasons depend on the host's instances, zone or local time, which the report lacks.
   if (is(keep_up)) return may_hold_if(!plan.keep_up.empty());
   if (is(zone_full, queued)) return may_hold_if(state.running + state.waiting > 0);
   if (is(window_closed)) {
@@ -268,8 +268,8 @@ class ReportReader {
     // A report that release 0.5 has stored does not say when it was last repeated.
     const bool is_old =
         refusal.repeated_ms != 0 && now_ms_ - refusal.repeated_ms >= kPastRefusalShownMs;
-    // The host is due even if its reason has gone. Under a standing plan, a host that has not asked
-    // again for long may have no work any more.
+    // The host must still upgrade even if the refusal no longer applies. But under a standing plan,
+    // a host that has long stopped asking may have no work left.
     if (is_in_plan(state_.plan, id) && !(is_old && state_.plan.is_standing()))
       listed(id).never_asked = false;
     const RolloutHost host = copy_of(id);
@@ -281,7 +281,7 @@ class ReportReader {
     if (cause == Cause::unknown) {
       refusal.text = "not admitted at its last request; its log has the reason";
     }
-    // The details may have changed since the host reported them. Those of a stop are shown once.
+    // Prefer the current details to the reported ones. A stop's details are shown elsewhere.
     for (const RolloutRefusal& now : state_.obstacles) {
       if (refusal.kind != name_of(now.reason)) continue;
       refusal.text =
@@ -520,12 +520,12 @@ void list_hosts(RolloutState& state, const Snapshot& snapshot, HostTable& table)
   });
 }
 
-// Without a list, the hosts that the fleet still lacks are among those of earlier versions. Some of
-// these may be gone for good, so the outcome must not depend on them.
+// Without a host list, shows hosts of earlier versions as the ones still missing from the fleet.
+// Some of them may be decommissioned, so the outcome must not depend on them.
 void add_earlier_hosts(RolloutState& state, const HostTable& table, const Keys& keys,
                        const std::vector<KeyValue>& kvs) {
   if (std::ssize(state.hosts) >= state.plan.fleet) return;
-  std::multimap<std::int64_t, std::string, std::greater<>> latest;  // A serial is about a time.
+  std::multimap<std::int64_t, std::string, std::greater<>> latest;  // A serial is roughly a time.
   for (const KeyValue& kv : kvs) {
     if (!kv.key.starts_with(keys.serials)) continue;
     const session::Fields fields = session::Fields::of(kv.value);
@@ -626,7 +626,7 @@ bool is_for_canaries_or_capacity(const RolloutRefusal& one) {
   return one.reason == RolloutReason::keep_up || one.reason == RolloutReason::canaries_first;
 }
 
-// Whether only canaries are awaited, and no crash or planned absence explains a lack of instances.
+// Whether only canaries block the rollout, or they and a shortage that a drain may have caused.
 bool may_lack_drained_host(const RolloutState& state, const KeptServices& services) {
   const std::vector<RolloutRefusal>& all = state.obstacles;
   if (all.empty() || all.front().reason != RolloutReason::canaries_first) return false;

@@ -21,7 +21,7 @@ std::string remedy(const std::string& when, const std::string& verb,
   return formatted("; {}, run {}", when, advised_command("rollout " + verb, names, flags));
 }
 
-// A host that is retired is never upgraded, although the rollout may succeed.
+// Suggest `release` first: a retired host is never upgraded, although the rollout may succeed.
 std::string remedy_for_permit(const RolloutState& state, const std::string& host) {
   return remedy("if it was re-imaged", "release", {state.name, host}) +
          (state.plan.is_standing() ? "" : " and then retry") +
@@ -34,8 +34,8 @@ std::string remedy_for_stop(const RolloutState& state) {
          remedy("to start a better version", "start", {state.name}, {{"--version", "VERSION"}});
 }
 
-// If any host matches, calls `report` with the first such host and with their number. That
-// must add one finding, which gets all those hosts and the version as its subjects.
+// If any host matches, calls `report` with the first match and the number of matches. `report` must
+// add one finding, whose subjects become the matching hosts and the version.
 void if_any_host(summary::Summary& out, const RolloutState& state, const auto& matches,
                  const auto& report) {
   const auto first = std::ranges::find_if(state.hosts, matches);
@@ -122,9 +122,8 @@ void add_obstacle_findings(summary::Summary& out, const RolloutState& state) {
                                                        {{"--waves", "WAVES"}}));
       out.add_origin("version " + state.plan.version);
     }
-    // Too few service instances are up. Report a problem if a host is waiting or an instance is
-    // down or gone. Otherwise report a notice, because the remaining hosts might not run the
-    // service.
+    // Too few instances are up. That is a problem if a host is waiting or an instance is down or
+    // gone. Otherwise it is a notice, because the remaining hosts might not run the service.
     if (obstacle.reason == RolloutReason::keep_up && state.shortage && state.shortage->blocks) {
       out.findings.push_back({state.waiting > 0 || !state.shortage->causes.empty(), "blocked",
                               "is blocked by " + obstacle.text});
@@ -242,7 +241,7 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
       std::ranges::find(state.obstacles, RolloutReason::paused, &RolloutRefusal::reason);
   if (state.outcome == Outcome::succeeded && pause != state.obstacles.end())
     out.notice("paused", pause->text + "; the next version will wait too");
-  // The plan succeeds without such a host, so this outlasts the rollout.
+  // A rollout can succeed without an unlisted host, so show this notice even after a success.
   const auto is_unlisted = [&plan](const RolloutHost& host) {
     return !plan.hosts.empty() && !host.held && host.activity == name_of(RolloutReason::not_listed);
   };
@@ -259,7 +258,7 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
                 summary::first_and_more(first.host, std::ssize(state.warnings), "warns", "warn") +
                     " that " + first.text + remedy("to dismiss that", "forgive", {state.name}),
                 first.since_ms);
-    // These warnings have no kinds, so that of each run counts as another one.
+    // Warnings are free text, so treat each run's warning as a separate subject.
     for (const RolloutState::Warning& one : state.warnings)
       out.add_subject(formatted("run {} of {}", one.since_ms, one.host));
   }

@@ -37,7 +37,7 @@ Request Admitter::admit(const Reading& seen, const StoredLimit& limit, std::int6
   return request;
 }
 
-// The reservation shows that the id had no run, so there is nothing to read.
+// A reservation is made only for an id without a stored run, so no read is needed.
 Request Admitter::confirm(const Holder& reserved, std::int64_t now_ms) {
   PermitTerms& terms = begin_run({}, reserved.transient_limit, now_ms);
   terms.own.create_revision = reserved.create_revision;

@@ -29,7 +29,7 @@ std::vector<Batch::Member> Batch::choose(const Reading& seen, const StoredLimit&
   Usage usage{.weight = seen.usage.weight + own.weight};
   for (const auto& [ticket, passed] : seen.ahead) usage.weight += passed.weight;
   std::map<std::string, std::int64_t> zone_weights{{own.zone, seen.usage.zone_weight + own.weight}};
-  // An id that waits twice may have been restarted. A reservation for the dead one would block it.
+  // An id that is queued twice may have restarted. Admitting the dead waiter would block the other.
   std::multiset<std::string> ids{own.id};
   for (const Holder& holder : seen.holders) ids.insert(holder.id);
   for (const Run& run : seen.runs) ids.insert(run.id);
@@ -56,14 +56,14 @@ std::vector<Batch::Member> Batch::choose(const Reading& seen, const StoredLimit&
                                waiter->lease != 0 &&
                                fields.text("transient_limit") == carried_limit &&
                                (!only_own_waiters || waiter->lease == config_.lease);
-    // We know the ids in use only if we have one ourselves, and not the zones of those we pass.
+    // We read the ids in use only if we have an id, and never the zones of waiters we overtake.
     const bool id_is_free = demand.id.empty() || (!own.id.empty() && ids.count(demand.id) == 1);
     const bool zone_is_free = demand.zone.empty() || (seen.first && !zone_is_full);
     if (!is_admissible || !id_is_free || !zone_is_free || !admits(limit, usage, demand)) break;
     usage.weight += demand.weight;
     zone_weight->second += demand.weight;
     members.push_back({waiter, std::move(fields)});
-    // No more of the gate was read, so a later waiter from a zone's queue could overtake somebody.
+    // We read no further in the global queue, so admitting more waiters could break the order.
     if (std::ssize(members) == requests_.most_behind()) break;
   }
   return members;
@@ -96,8 +96,8 @@ void Batch::add(Request& request, std::vector<Member> members, const Reading& se
     admission.success.emplace_back(Delete{.key = keys.gate + ticket});
     request.batch_end = keys.gate + ticket;
     if (!zone.empty()) {
-      // A waiter that gives up deletes this key first. One that is not at the gate yet may be
-      // behind a waiter that we have not read.
+      // A waiter that gives up deletes its zone key first. A waiter that is not yet in the global
+      // queue may be behind a waiter that we have not read.
       const std::string queue = keys.queue(zone);
       admission.compares.push_back(
           waiter->key.starts_with(keys.gate)

@@ -15,7 +15,7 @@ class Batch {
       : config_(config), requests_(requests) {}
 
   struct Member {
-    const KeyValue* waiter;  // its key at the gate if it has one, or else in its zone's queue
+    const KeyValue* waiter;  // its key in the global queue, or else in its zone's queue
     session::Fields fields;
   };
 

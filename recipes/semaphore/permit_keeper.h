@@ -16,7 +16,7 @@
 
 namespace conclave::semaphore {
 
-// After an outage, waiters pause this long, so that holders can rewrite permits the store has lost.
+// After an outage, waiters pause this long, so that holders can write lost permits back.
 inline constexpr std::chrono::seconds kReinstatementGrace{5};
 
 // A state machine that monitors a permit without a lease, and writes the permit back if the store

@@ -23,8 +23,8 @@ struct Request {
   Kind kind = Kind::read;
   Level level = Level::outside;  // the queue that the transaction reads
   Txn txn{};
-  std::string batch_end{};  // if it admits others: the gate key for the newest ticket among them
-  bool is_brief = false;    // it reads one key at most, and a full read follows if it fails
+  std::string batch_end{};  // for a batch: the global queue key of its newest waiter
+  bool is_brief = false;    // reads one key at most; a full read follows if it fails
   bool is_survey = false;   // the transaction also reads all holders and all waiters ahead
   // If set, the transaction reads only the holders that were written after `known_revision`. This
   // table supplies the other holders.

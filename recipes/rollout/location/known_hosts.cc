@@ -30,7 +30,7 @@ void add_host_alias(std::vector<std::string>& aliases, const std::string& text) 
   if (!alias.empty() && !std::ranges::contains(aliases, alias)) aliases.push_back(std::move(alias));
 }
 
-// What a record describes. Candidates on several hosts may have the same value.
+// Returns a record's identity. Candidates on several hosts may have the same value.
 auto subject_of_record(const HostRecord& one) {
   const std::string_view host =
       one.kind == HostRecord::Kind::candidate ? one.name : std::string_view();
@@ -59,9 +59,9 @@ std::vector<HostRecord> merged_records(std::vector<HostRecord> records) {
   return merged;
 }
 
-// Finds the records that were written for another host than their writer. That is so if a machine
-// has several ids in one rollout, or if another machine has an instance's address, as a container's
-// does. Behind NAT, no machine has that address.
+// Handles records that one host wrote on behalf of another. Such a writer has several ids in one
+// rollout, or (like a container) registers an address that another host has. Behind NAT, no host
+// has the address, so the record keeps its writer.
 void disown_proxies(std::vector<HostRecord>& records) {
   std::unordered_map<std::string, int> ids;
   std::unordered_set<std::string_view> claimed;
@@ -90,8 +90,8 @@ bool is_of_other_system(const HostRecord& record, const std::string& running) {
                             !running.starts_with(rollout::installation_in(own)));
 }
 
-// Puts each record on the host that its strongest clue leads to. A clue that several hosts have
-// leads nowhere, as with a virtual address or the installation of clones.
+// Assigns each record to a host by the most specific identifier ("clue") that matches. A clue that
+// several hosts share, such as a virtual address or a cloned installation id, is ignored.
 class HostGrouping {
  public:
   void add(HostRecord& record) {
@@ -100,7 +100,7 @@ class HostGrouping {
     if (name.empty() && record.aliases.empty()) return;
     const std::string network = rollout::network_in(record.fingerprint);
     const std::string installation = rollout::installation_in(record.fingerprint);
-    // The first clue gathers the records that say the same, even if all other clues are shared.
+    // The first clue keeps identical records together, even if all other clues are ambiguous.
     const bool is_anonymous = name.empty() && network.empty();
     std::vector<std::string> clues{(is_anonymous ? record.aliases.front() : name) + '\n' + network,
                                    record.fingerprint,
@@ -195,7 +195,7 @@ void add_host_records(const KeyValue& kv, std::vector<HostRecord>& records) {
 std::vector<KnownHost> group_hosts(std::vector<HostRecord> records) {
   records = merged_records(std::move(records));
   disown_proxies(records);
-  // The records that say most come first, so that the others find their hosts.
+  // Add the most complete records first, so that sparse records find an existing host.
   std::vector<std::reference_wrapper<HostRecord>> sorted(records.begin(), records.end());
   std::ranges::stable_sort(sorted, {}, [](const HostRecord& one) {
     return std::tuple(one.name.empty(), one.fingerprint.empty(), !one.is_live);
@@ -246,7 +246,7 @@ Result<const KnownHost*> find_host(const std::vector<KnownHost>& hosts, const st
   };
   std::vector<const KnownHost*> by_name, by_alias;
   for (const KnownHost& host : hosts) {
-    // A host that has only an address for a name has no better claim to it than others.
+    // If a host's name is merely its address, that name ranks no higher than an alias.
     if (host.name == wanted && !is_bindable_host(wanted)) by_name.push_back(&host);
     if (fits(host.name) || std::ranges::any_of(host.aliases, fits)) by_alias.push_back(&host);
   }
@@ -265,7 +265,7 @@ Result<const KnownHost*> find_host(const std::vector<KnownHost>& hosts, const st
 
 Result<std::string> find_host_id(const std::vector<KnownHost>& hosts, const std::string& text,
                                  HostRecord::Kind kind, std::string_view item) {
-  // Hosts that take no part in the item cannot be meant, so they make no name ambiguous.
+  // Consider only the hosts of this election or rollout, so that others cause no ambiguity.
   std::vector<KnownHost> in_item;
   for (const KnownHost& host : hosts) {
     for (const HostRecord& one : host.records) {

@@ -25,7 +25,7 @@ struct HostRecord {
   std::vector<std::string> aliases{};  // addresses and further names, in canonical form
   bool is_live = false;                // the writer is running
   bool has_foreign_address = false;    // an instance whose address is on no interface of its writer
-  std::string state{};  // such as "leader" or "done"; only console::hosts_of() sets the last two
+  std::string state{};  // such as "leader"; only console::hosts_of() sets this and `version`
   std::string version{};
 };
 
@@ -37,7 +37,7 @@ struct KnownHost {
 
 // Returns the canonical host of HOST:PORT, of a URL or of an IP address, and "" for any other text.
 std::string host_in_address(const std::string& address);
-// Appends what a key of the registry, an election or a rollout says. Ignores all other keys.
+// Appends the records in a registry, election or rollout key. Ignores all other keys.
 void add_host_records(const KeyValue& kv, std::vector<HostRecord>& records);
 // Returns the hosts, sorted by name. Running systems that share a name are separate hosts.
 std::vector<KnownHost> group_hosts(std::vector<HostRecord> records);
@@ -48,8 +48,8 @@ Result<std::vector<KnownHost>> read_hosts(Store& store, const std::string& own_p
 // Returns the host that has `text` as its name, or else as an alias or as a name without the
 // domain. Errors: not_found; invalid_argument if several hosts fit, which the message lists.
 Result<const KnownHost*> find_host(const std::vector<KnownHost>& hosts, const std::string& text);
-// Returns the id that the host `text` has in one election or rollout. An id stands for itself.
-// A candidate's is VALUE@HOST. Errors: those of find_host(), also for no id there, or several.
+// Returns the id of host `text` in an election (VALUE@HOST) or a rollout. `text` may also be the id
+// itself. Errors: not_found if no id matches; invalid_argument if several do.
 Result<std::string> find_host_id(const std::vector<KnownHost>& hosts, const std::string& text,
                                  HostRecord::Kind kind, std::string_view item);
 

@@ -35,7 +35,7 @@ LocatedHost LocatedHost::of(const std::string& drain_host, const std::vector<std
   };
   add(drain_host);
   std::ranges::for_each(aliases, add);
-  // With aliases, the host has --drain, so its drain_host is one of them unless a person gave it.
+  // Aliases imply --drain. If drain_host is not among them, an operator has named it.
   if (!drain_host.empty() && machine.hosts.size() > 1) {
     const std::string& first = machine.hosts.front();
     const bool is_everywhere = is_loopback(first) || is_default_bridge_address(first);
@@ -60,8 +60,8 @@ Match match(const LocatedHost& machine, const Location& location) {
     };
     const bool is_from_here = is_same_network(machine.fingerprint, origin.fingerprint) ||
                               has_name(network_in(origin.fingerprint));
-    // A clone looks like the same machine after a reboot. So a record of another boot that has its
-    // writer's own address counts only if that address is the machine's too.
+    // A clone looks like this host after a reboot. So if a record is from another boot and carries
+    // its writer's own address, it matches only if this host has that address too.
     const bool is_alike =
         installation_in(machine.fingerprint) == installation_in(origin.fingerprint);
     const bool may_be_own = is_from_here || (is_alike && machine.may_have_rebooted);

@@ -16,11 +16,11 @@ struct Holder;
 struct Location {
   std::string host{};  // The host in its address, in canonical form. Empty if that tells nothing.
   registry::Origin origin{};  // Empty in the records of etcd, of release 0.5, and of people.
-  // It runs wherever its record was written, whatever its address is. That is true of a candidate
-  // or a member, and of an instance if the operator or the registering process has said so.
+  // True if the process runs on the host that wrote the record, whatever its address. That holds
+  // for candidates and members, and for instances that are registered as local.
   bool is_writer = false;
   std::string host_name{};  // The writer's host name. Set it only if no address names the machine.
-  // `is_writer` rests only on a program or a local check, which may as well watch another machine.
+  // True if `is_writer` was inferred from a program or check that might monitor another host.
   bool may_be_watched = false;
 
   // Returns an empty location if `kv` is no instance.
@@ -32,9 +32,9 @@ struct LocatedHost {
   std::vector<std::string> hosts{};  // Its addresses and names, in canonical form.
   // See own_fingerprint(). If this is empty, as under --drain-host alone, only `hosts` count.
   std::string fingerprint{};
-  // The network_in() of its containers, and names and addresses that lead to this machine, but
-  // perhaps to others too. The latter count only in records that it or its containers have written.
-  // The list also has an elsewhere_mark() for each address that the machine only watches.
+  // The network_in() of the host's containers, and names and addresses that other hosts may share.
+  // A shared name matches only in records written by this host or its containers. The list also has
+  // an elsewhere_mark() for each address that the host only monitors.
   std::vector<std::string> shared_names{};
   std::string host_name{};
   // True if `fingerprint` comes from a permit, so that the machine may have booted since.
@@ -55,7 +55,7 @@ enum class Match : std::uint8_t {
   yes,
 };
 
-// Whether the thing at `location` runs on `machine`. The first of these rules that applies decides:
+// Whether the process at `location` runs on `machine`. The first rule that applies decides:
 //
 // 1. An operator has named the address for this machine: yes.
 // 2. The machine or one of its containers wrote the record, and not for another machine: yes.

@@ -20,7 +20,7 @@ bool has_host(const std::vector<std::string>& hosts, const std::string& host) {
   return std::ranges::count(hosts, host) > 0;
 }
 
-// NAT translates from one of these ranges into another, whereas neighbors share theirs.
+// NAT translates between different ranges, whereas hosts on one network share a range.
 enum class AddressRange : std::uint8_t {
   not_ipv4,
   local,
@@ -99,7 +99,7 @@ void NameFinder::take(const KeyValue& kv) {
   entries_.push_back({kv, std::move(instance), std::move(location), port});
 }
 
-// An alias takes the records of all writers. So it must lead nowhere else, and the caller passes
+// An alias matches records from any writer, so it must resolve only to this host. The caller passes
 // only names that begin with the host's own name.
 void NameFinder::learn_alias(const std::string& name) {
   if (has_host(found_.machine.hosts, name)) return;
@@ -122,10 +122,9 @@ void NameFinder::learn_bridge(const std::string& bridge) {
   if (!ports.empty() && std::ranges::includes(facts_.ports, ports)) add_alias(bridge);
 }
 
-// `remote` are the instances that this machine has registered at addresses that it does not have.
-// A machine has at most one public and one private outside address. So further ones are those of
-// other machines, and their programs only watch.
-// The exception is an open port that no instance at one of the machine's own addresses explains.
+// `remote` are instances that this host has registered at addresses it does not have. A host has at
+// most one public and one private outside address, so further addresses belong to hosts that it
+// only monitors. Exception: the instance's port is open here, and no local instance uses that port.
 void NameFinder::learn_watched_hosts(const Entries& remote) {
   std::set<std::uint16_t> unexplained = facts_.ports;
   for (const Entry& entry : entries_) {
@@ -181,7 +180,7 @@ void NameFinder::learn_forwarded_address(Entries foreign) {
   for (const Entry* entry : foreign) {
     const std::vector<std::string> addresses = facts_.resolve(entry->location.host);
     std::erase_if(common, [&](const std::string& one) { return !has_host(addresses, one); });
-    // A local check may go through a proxy, so it says nothing about the address's other instances.
+    // A local check may go through a proxy, so it does not prove that the address is ours.
     const bool is_stated = entry->location.is_writer && !entry->instance.runs_at_announcer;
     if (is_stated) add_shared_name(entry->location.host);
     has_evidence = has_evidence || is_stated || facts_.ports.contains(entry->port);
@@ -201,8 +200,8 @@ void NameFinder::warn(const Entries& entries, const std::string& text) {
                                       entries.size() > 1 ? more : "", text));
 }
 
-// Nobody knows where these instances run: the rest of `foreign`, and those that somebody else has
-// registered at an address of this machine or of its containers.
+// Warns about instances whose host is unknown: those left in `foreign`, and those that another
+// writer has registered at an address of this host or its containers.
 void NameFinder::warn_of_unknown(Entries foreign, const std::set<std::uint16_t>& own_ports) {
   std::erase_if(foreign, [this](const Entry* entry) { return is_own(*entry); });
   warn(foreign,

@@ -12,7 +12,7 @@
 // has the rule. Does no I/O, apart from what LocalFacts::resolve does.
 namespace conclave::rollout {
 
-// What a host can see on its own machine.
+// What this host can find out about itself without the store.
 struct LocalFacts {
   LocatedHost machine{};  // Its `shared_names` are those that an earlier run has found.
   // The addresses of its default bridges. They are not among machine.hosts.
@@ -29,7 +29,7 @@ struct FoundNames {
   LocatedHost machine{};                // LocalFacts::machine, with the names that were found.
   std::vector<std::string> aliases{};   // The names that were added to machine.hosts.
   std::vector<KeyValue> instances{};    // The machine's instances, in the order of take().
-  std::vector<std::string> warnings{};  // What was assumed, and what remains uncertain.
+  std::vector<std::string> warnings{};  // Messages about guesses and uncertain instances.
 };
 
 // Returns a host's name without its domain, in canonical form.
@@ -39,7 +39,7 @@ class NameFinder {
  public:
   explicit NameFinder(LocalFacts facts);
 
-  // Takes each key of the registry.
+  // Call this with each key of the registry.
   void take(const KeyValue& kv);
   // Looks up only the names that this machine has registered, or that begin with its host name.
   FoundNames finish() &&;

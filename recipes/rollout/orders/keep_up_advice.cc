@@ -12,7 +12,7 @@
 namespace conclave::rollout {
 namespace {
 
-// `rollout set` replaces the whole list, so `terms` must begin with those that the plan has.
+// `rollout set` replaces the whole list, so `terms` must start with the plan's current entries.
 std::string how_to_set(const std::string& name, std::vector<RolloutPlan::KeepUp> terms) {
   std::string text;
   if (terms.size() > kKeptServicesMax) {

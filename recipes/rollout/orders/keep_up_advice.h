@@ -19,7 +19,7 @@ class KeepUpAdvice {
  public:
   void add_registry_key(const KeyValue& kv);
   void add_other_plan(const RolloutPlan& plan);
-  // Returns one line that ends with the command, or "" if the plan lacks nothing or has no room.
+  // Returns advice that ends with a command, or "" if the plan lacks nothing or its list is full.
   std::string text(const std::string& name, const RolloutPlan& plan) const;
 
  private:
@@ -30,8 +30,8 @@ class KeepUpAdvice {
   std::map<std::string, Service> services_;
 };
 
-// A standing plan is started only once, so later plans have to speak for it. Returns a line like
-// KeepUpAdvice::text() if the plan `other`, which is called `name`, undercuts a minimum of `plan`.
+// A standing plan is started only once, so its advice is given when later plans start. Returns a
+// line like KeepUpAdvice::text() if plan `other`, called `name`, has a lower minimum than `plan`.
 std::string advice_for_standing_plan(const std::string& name, RolloutPlan other,
                                      const RolloutPlan& plan);
 

@@ -83,8 +83,8 @@ Result<void> replace_terms(const Keys& keys, const Snapshot& snapshot, const Rol
   return {};
 }
 
-// A host that may be running its script keeps the permit for now, so that no other host begins
-// beside that script. Only the host of a pinned permit reads it while it works.
+// A skipped host that may be running its script keeps the permit for now, so that no other host
+// starts meanwhile. This needs a pinned permit, because only then does the host poll the permit.
 void take_permit(Holder holder, const RolloutOrder& order, Change& change) {
   if (order.kind != OrderKind::skip || holder.machine.empty() || !holder.failure.empty())
     return change.free_permit(holder, RolloutHost::State::skipped, order.reason);
@@ -255,7 +255,7 @@ Txn forced_erase_txn(const Keys& keys, std::int64_t round) {
 }
 
 std::string nearest_name(const std::string& text, const std::vector<std::string>& ids) {
-  // A name with its domain is nearer to the one without than any other.
+  // Names that differ only by a domain count as the closest match.
   const auto distance = [&text](const std::string& id) {
     const bool is_same = id.starts_with(text + ".") || text.starts_with(id + ".");
     return is_same ? std::size_t{0} : edit_distance(text.substr(0, 256), id);

@@ -35,7 +35,7 @@ Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
     plan = {.windows = stored.plan.windows, .blackouts = stored.plan.blackouts};
   }
   plan = applied_to(std::move(plan));
-  // A release terminates scripts, so it is inherited only with the deadline for which it was meant.
+  // Releasing overdue permits kills scripts, so inherit that setting only with the old deadline.
   const bool keeps_deadline = plan.deadline.count() != 0 && own.deadline.count() == 0;
   if (starts && !keeps_deadline) plan.release_overdue = own.release_overdue;
   if (starts && plan.wave_sizes().empty()) {
@@ -86,7 +86,7 @@ Result<RolloutPlan> PlanChange::commit(const Rollout& rollout, RolloutOrder::Kin
                                              .local_zone = names_times ? local_zone_name() : ""});
     if (done) return plan;
     Error error = done.error();
-    // Windows stay even after --reset, so the time at which they are checked does not matter here.
+    // Inherited windows survive even --reset, so any time will do for this check.
     if (inherited && error.code == Errc::invalid_argument && named().check(/*now_ms=*/0)) {
       error.message += " (settings are inherited from the last plan; change them, or add --reset)";
     }

@@ -28,7 +28,7 @@ constexpr Duration kRecheckPollInterval = std::chrono::minutes(1);
 constexpr Duration kLargeServicePollInterval = std::chrono::minutes(1);
 constexpr std::int64_t kLargeServiceInstances = 200;
 constexpr Duration kGroupPollInterval = std::chrono::seconds(3);
-// A host that its election has refused is in no queue, and needs this long to notice its turn.
+// A host refused by its election is in no queue, and polls. It needs this long to see it may go.
 constexpr Duration kFollowersHeadStart = kGroupPollInterval + std::chrono::seconds(2);
 constexpr Duration kYieldMax = std::chrono::hours(1);  // A standing plan's queue may never end.
 constexpr Duration kSurveyPollInterval = std::chrono::milliseconds(10);
@@ -57,7 +57,7 @@ void AcquireMachine::start(Clocks clocks) {
   read(clocks);
 }
 
-// The driver calls this after each step.
+// The driver calls this after each step, so the invariants are checked here.
 std::vector<AcquireMachine::Action> AcquireMachine::take_actions() {
   CONCLAVE_CHECK(lease_.id != 0 || (lease_.gate.key.empty() && lease_.zone.key.empty()),
                  "a host is queued without a lease");
@@ -145,7 +145,7 @@ void AcquireMachine::on_own_permit(Clocks clocks, const Snapshot& snapshot) {
     const SavedPermit saved{own, snapshot.plan.value()};
     return end(clocks, RolloutAdmission{saved.permit(own.token != token_)});
   }
-  // A host that asks for a permit runs no script, so a skip need not wait for it.
+  // A host that requests a permit is not running its script, so free its skipped permit now.
   Change change(keys_, snapshot, clocks.wall_ms);
   change.free_skipped_permit(own);
   send(clocks, Request::update, change.txn());
@@ -168,7 +168,7 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   if (auto refusal = final_refusal(keys_, snapshot, request_)) {
     return refuse(clocks, reading, *std::move(refusal));
   }
-  // `rollout run` may have lost the answer that admitted it, and has to give that permit back.
+  // `rollout run` may have missed the response that granted a permit, and must release it.
   if (request_.rechecks_only && (snapshot.own() == nullptr || surveys_ != Surveys::always)) {
     return end(clocks,
                RolloutAdmission{.refusal = {RolloutReason::done, request_.id + " owes no recheck"},
@@ -203,7 +203,7 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
     reading.obstacles.push_back(*std::move(lack));
   }
   if (!reading.obstacles.empty()) {
-    // Beside another obstacle, such as a closed window, the shortage may be over before it matters.
+    // Report the shortage only if it is the sole obstacle. Otherwise it may end before it matters.
     reading.short_group = reading.obstacles.size() == 1 ? reading.short_service : "";
     survey_.is_needed_by_group = false;
   }
@@ -218,8 +218,8 @@ AcquireMachine::Step AcquireMachine::next_step(Instant now, const Reading& readi
       (phase_ == Phase::direct || !waits_) && now >= grace_until_) {
     return Step::survey;
   }
-  // A host that is away may go first, so a host has to know that before it waits for others.
-  // The survey may also show that instances which keep_up takes for the host's run elsewhere.
+  // A host left drained may skip ahead, so find out whether this host is drained before waiting.
+  // The survey may also show that instances which keep_up attributes to this host run elsewhere.
   const StoredPlan& plan = snapshot.plan.value();
   if (surveys_ == Surveys::always && !request_.drain_host.empty() &&
       (!plan.terms.is_standing() || !reading.short_service.empty()) &&
@@ -320,15 +320,15 @@ void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusa
   wait(clocks, reading, keys_.soak_timer, false);
 }
 
-// Whether canaries are due, and this host is one of them or is needed by them.
+// Whether canaries are pending, and this host is a canary or must be repaired before them.
 bool AcquireMachine::goes_first(const Reading& reading) const {
   if (reading.canaries_due.empty()) return false;
   return std::ranges::count(reading.canaries_due, request_.id) > 0 ||
          reading.needs.call_for(survey_.missing_from);
 }
 
-// A leader's host lets the waiting hosts pass, so that it hands over once, to a host that is done.
-// That only orders the queue, so it waits for no host that is absent or cannot start.
+// An election leader's host lets waiting hosts pass, so that leadership moves only once, to an
+// upgraded host. This only orders the queue: the leader never waits for an absent or blocked host.
 bool AcquireMachine::goes_last(Instant now, const Reading& reading) const {
   return survey_.leader_yields_until > now && !goes_first(reading) && !survey_.is_away &&
          !reading.snapshot.record.begun;
@@ -348,7 +348,7 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading, bool st
   const std::vector<RolloutPlan::KeepUp>& services = snapshot.plan.value().terms.keep_up;
   const bool is_next =
       reading.gate.ahead.empty() && (reading.gate.taken || reading.zone.ahead.empty());
-  // A host that polls its groups reads the services only when those have let it go.
+  // While a group blocks this host, do not read the services.
   if (services_.needs(services,
                       (is_next || goes_first(reading)) && !survey_.is_needed_by_group && !stays_out,
                       is_read_stale_) &&
@@ -375,9 +375,9 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading, bool st
   return false;
 }
 
-// Returns the note that makes the rollout's status show this host even if it is in no queue, unless
-// the store has it. It is needed while the host waits for a maintenance window. If the plan has a
-// list of hosts, the note also shows that this host has made a request.
+// Returns the note that lists this host in the status while it is in no queue, or nullopt if no
+// write is needed. The note shows that the host awaits a maintenance window or, if the plan has a
+// host list, that the host has made a request.
 std::optional<Waiter> AcquireMachine::note_to_store(const Reading& reading) const {
   const Snapshot& snapshot = reading.snapshot;
   const RolloutRefusal* closed = waits_ ? reading.find(RolloutReason::window_closed) : nullptr;
@@ -389,7 +389,7 @@ std::optional<Waiter> AcquireMachine::note_to_store(const Reading& reading) cons
   return Waiter{request_.id, request_.zone, since_ms_, until_ms};
 }
 
-// Stores the note, and which group cannot spare a host that goes first.
+// Stores the status note and, for a host that goes first, the group that blocks it.
 void AcquireMachine::write_note(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   Change change(keys_, snapshot, clocks.wall_ms);
@@ -448,8 +448,8 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
   }
   if (!reading.obstacles.empty()) survey_.yielded_at = -1;
   const bool may_be_needed = !survey_.missing_from.empty();
-  // A command about one host rewrites the plan as it is. That concerns only that host, the first in
-  // the queue, and those whose rank depends on other hosts.
+  // A command for a single host rewrites the plan unchanged. That write needs to wake only the
+  // first host in the queue, and hosts whose rank depends on other hosts.
   const bool minds_others = is_first || done_refusal_ || may_be_needed || goes_first(reading) ||
                             reading.snapshot.record.begun;
   watches_.known_plan = minds_others ? "" : reading.snapshot.plan_value;
@@ -482,7 +482,7 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
   }
   if (done_refusal_) read_at_ = clocks.now + kRecheckPollInterval;
   if (survey_.is_needed_by_group) read_at_ = clocks.now + kGroupPollInterval;
-  // A survey takes many requests, so a host that will make one polls less often.
+  // A survey takes many requests, so poll less often if each poll causes a survey.
   if (may_be_needed && awaits_canary && lease_.id != 0) {
     read_at_ = clocks.now + (survey_.round == 0 ? kHeadPollInterval : kGroupPollInterval);
   }
@@ -578,8 +578,8 @@ void AcquireMachine::apply_survey(Clocks clocks) {
       std::exchange(survey_.has_other_permit, std::ranges::any_of(survey->other_permits, is_own));
   if (reading.only_asks_if_away || (was_away && !survey_.is_away) || awaits_canary)
     return read(clocks);
-  // keep_up must be judged again, with the machine's new names and the other rollouts' permits.
-  // That takes no request, because a host with a short timeout has no time left for one.
+  // Evaluate keep_up again with the host's new names and the other rollouts' permits. Reuse the
+  // last response, because a host with a short timeout has no time for another read.
   const bool lacked_capacity = std::exchange(survey_.lacked_capacity, false);
   if (reading.capacity && !survey_.is_needed_by_group &&
       (has_new_names || !survey->other_permits.empty())) {
@@ -645,7 +645,7 @@ void AcquireMachine::admit(Clocks clocks, const Reading& reading, const GroupSur
   const auto& guards =
       survey.needs_all_guards || costs_capacity ? survey.guards : survey.host_guards;
   txn.compares.append_range(guards);
-  // An operator's retry would revive a run that this host has passed because it had failed.
+  // We ignored this host's failed runs in other rollouts. Fail if an operator retries one now.
   for (const OtherRun& run : survey.own_runs) {
     const Holder& other = run.permit;
     if (other.rollout.empty() || txn.compares.size() >= kComparesMax) continue;
@@ -657,7 +657,7 @@ void AcquireMachine::admit(Clocks clocks, const Reading& reading, const GroupSur
   send(clocks, Request::admission, std::move(txn));
 }
 
-// Whatever the store holds, the rules must refuse the host before any of these checks can fail.
+// Asserts the safety rules. No content of the store may be able to trigger these checks.
 void AcquireMachine::check_admission(const Reading& reading, const Txn& txn) const {
   const Snapshot& snapshot = reading.snapshot;
   const StoredPlan& stored = snapshot.plan.value();

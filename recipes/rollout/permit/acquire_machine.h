@@ -29,7 +29,7 @@ namespace conclave::rollout {
 // - No such transaction is sent while an earlier one may still succeed.
 // - A key in a queue always has the host's lease, and a host that may not start has no lease. So a
 //   dead or held host blocks nobody for long.
-// - Until the end, a request is under way or a read is scheduled.
+// - Until the end, a request is in flight or a read is scheduled.
 //
 // This state machine reads the rollout, takes one step, and reads again. A watch event only causes
 // a read. The first host in each zone's queue joins the main queue (Keys::gate), whose first host
@@ -51,7 +51,7 @@ class AcquireMachine {
   enum class Surveys : std::uint8_t { none, for_keep_up, always };
   // Tells the caller to read a GroupSurvey (groups.h), and to pass it to on_survey().
   struct SurveyWanted {
-    bool is_poll = false;  // No admission rests on this survey, so it may reuse an earlier scan.
+    bool is_poll = false;  // If true, no admission depends on the survey; it may reuse a scan.
   };
   // Notifications for the caller. A RolloutRefusal is sent whenever the reason for waiting changes.
   using Fact = std::variant<RolloutRefusal, SurveyWanted, machine::Outage, machine::OutageOver,
@@ -97,15 +97,15 @@ class AcquireMachine {
     survey,
     admission
   };
-  // What a host does that has no permit, and may still get one.
+  // The next step of a host that has no permit yet, but may still get one.
   enum class Step : std::uint8_t {
-    survey,       // Nothing else is in its way.
-    ask_if_away,  // A survey that leads to no admission.
+    survey,       // Check the groups; nothing else blocks the host.
+    ask_if_away,  // Survey only to learn whether the host was left drained.
     write_note,
     refuse,
     stay_out,  // Wait in no queue.
     get_lease,
-    join,  // The queue of its zone, and then the main queue.
+    join,  // Join the zone's queue, and then the main queue.
     leave_gate,
     yield,  // Move to a lane.
     wait_behind,
@@ -135,29 +135,29 @@ class AcquireMachine {
     std::int64_t window_changes_ms = 0;
     // True if the host has just tried to write the key that shows it as waiting. Do not try again.
     bool follows_note = false;
-    // The reply that `capacity` was made from, in case the survey finds further names of the host.
+    // The response that `capacity` was made from, in case the survey finds new aliases.
     TxnResult answer{};
     bool only_asks_if_away = false;  // The survey for this reading leads to no admission.
     Needs needs{};
     std::vector<std::string> canaries_due{};
     std::string short_service{};  // The service for which keep_up refuses the host, if any.
-    // Set if the host is refused; see Needs::update().
+    // The group that blocks this host, set if the host is refused. See Needs::update().
     std::optional<std::string> short_group{};
 
     const RolloutRefusal* find(RolloutReason reason) const;
   };
-  // The survey that is under way, and what the latest one has found.
+  // The survey in flight, and the findings of the latest survey.
   struct Survey {
     std::optional<Reading> reading{};  // The rollout's state from before the survey.
     std::optional<Result<GroupSurvey>> answer{};
     std::int64_t round = 0;  // The plan's round at the latest survey, or 0 if a new one is due.
     bool is_needed_by_group = false;
-    bool lacked_capacity = false;                  // keep_up has refused the host after it.
+    bool lacked_capacity = false;                  // keep_up refused the host after the survey.
     bool has_other_permit = false;                 // The machine held another rollout's permit.
     bool is_away = false;                          // A rollout has left this host drained.
     std::set<std::string> missing_from{};          // see GroupSurvey
     std::optional<Instant> leader_yields_until{};  // Set if the host leads an election.
-    std::int64_t yielded_at = -1;  // The tally's revision when it last gave others a head start.
+    std::int64_t yielded_at = -1;  // The tally's revision when the host last let others pass.
   };
 
   void read(machine::Clocks clocks, Request request = Request::read);
@@ -206,12 +206,12 @@ class AcquireMachine {
   Request pending_ = Request::none;
   std::uint64_t request_id_ = 0;
   bool is_read_stale_ = false;  // The store may have changed since the latest read was sent.
-  bool reads_briefly_ = true;   // Until a rule needs all permits.
+  bool reads_briefly_ = true;   // Read only some permits, until a rule needs them all.
   Attempt attempt_{};
   bool done_as_other_host_ = false;
   std::optional<RolloutRefusal> refusal_{};
   std::int64_t refused_round_ = 0;
-  // While an upgraded host waits for its second health check, the answer to return on a timeout.
+  // While an upgraded host waits for its second health check, the result to return on a timeout.
   std::optional<RolloutRefusal> done_refusal_{};
   std::optional<Error> outage_{};
   Backoff backoff_ = machine::kRetryBackoff;

@@ -23,7 +23,7 @@ std::string RolloutKeeper::stop() const {
   return found.empty() ? "" : found.front().text;
 }
 
-// The snapshot is older than the result, if this keeper has written that.
+// If this keeper wrote the result, the snapshot predates that write.
 bool RolloutKeeper::is_host_cleared() const {
   const Holder* own = snapshot_.own();
   if (own == nullptr) return snapshot_.record.state != RolloutHost::State::failed;
@@ -137,8 +137,8 @@ bool RolloutKeeper::lacks_result() const {
 }
 
 bool RolloutKeeper::conclude(machine::Clocks clocks) {
-  // An operator has skipped this host. First say that the host is in touch, and free the permit
-  // only when the script has ended.
+  // An operator has skipped this host. Acknowledge the skip now, but free the permit only when the
+  // script has ended.
   const Holder* own = snapshot_.own();
   const bool is_skipped = own != nullptr && snapshot_.plan &&
                           own->token == permit_.holder.token + std::string(Holder::kSkippedSuffix);

@@ -24,7 +24,7 @@ std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool is_away) {
   const bool canary = std::ranges::count(canaries_due(snapshot), snapshot.id) > 0;
   if (is_away) return snapshot.record.begun ? "2z" : "2x";
   if (canary) return is_exempt ? "2x" : "2";
-  // A full wave refuses every host that has not begun, so none of those may be ahead of a retry.
+  // A full wave admits only retrying hosts, so those must queue ahead of new hosts.
   if (snapshot.record.begun) return canaries_due(snapshot).empty() ? "2y" : "1y";
   return is_exempt ? "1x" : "0";
 }
@@ -90,7 +90,7 @@ std::vector<Watches::Update> Watches::set(const Keys& keys, const Snapshot& snap
     }
     Watch watch{.key = key, .start_revision = revision + 1, .seen_revision = revision};
     if (key.ends_with('/')) watch.range_end = prefix_end(key);
-    watch.no_put = slot == kBlockerWatchSlot && key != keys.shared;  // It awaits a deletion.
+    watch.no_put = slot == kBlockerWatchSlot && key != keys.shared;  // Only deletions matter.
     updates.emplace_back(machine::StartWatch{id, std::move(watch)});
   }
   return updates;

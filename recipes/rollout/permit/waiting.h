@@ -18,7 +18,7 @@ namespace conclave::rollout {
 // up on this host. Set `is_away` if a rollout has left the host drained and no canary is due, or if
 // the canaries need it.
 std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool is_away);
-inline constexpr const char* kLastRank = ".";  // Below all those, and above the lanes.
+inline constexpr const char* kLastRank = ".";  // Below queue_rank(), above lane_rank().
 // Returns the prefix for a host that keep_up has refused. Such a host moves to a *lane*, which it
 // shares only with hosts of the same `rank` and `cost`. So it blocks no host that could start, and
 // only the first host of each lane has to watch the services.
@@ -39,7 +39,7 @@ struct QueueTicket {
   Place place_in(const OpResult& response) const;
 };
 
-// A host's tickets, and the lease that their keys have. Without a lease, a host is in no queue.
+// A host's queue keys and their lease. Without a lease, a host is in no queue.
 struct QueueLease {
   QueueTicket gate{};
   QueueTicket zone{};
@@ -54,7 +54,7 @@ struct QueueLease {
   std::optional<machine::SendRevoke> drop(Instant now);
 };
 
-// What a waiting host watches, and which events there concern it.
+// Manages a waiting host's watches, and decides which events wake the host.
 class Watches {
  public:
   static constexpr std::size_t kFirstInstanceSlot = 4;
@@ -72,7 +72,7 @@ class Watches {
   bool wakes_host(const Keys& keys, machine::WatchId id, const std::vector<Event>& events) const;
 
   std::string known_plan{};  // A plan that is rewritten with this value does not wake the host.
-  std::vector<std::string> zone_permits{};  // Of all permits, only the end of these wakes it.
+  std::vector<std::string> zone_permits{};  // Other permits' deletion does not wake the host.
 
  private:
   std::vector<std::string> watched_{};  // The key for each watch id.

@@ -15,7 +15,7 @@
 namespace conclave::rollout {
 namespace {
 
-// Returns this machine's time zone. Abseil silently uses UTC if the zone's file is missing, or if
+// Returns this host's time zone. Abseil silently uses UTC if the zone's file is missing, or if
 // TZ is a rule such as "CET-1CEST,M3.5.0,M10.5.0/3" instead of a name. This fails in both cases.
 Result<absl::TimeZone, std::string> zone_of_host() {
   const absl::TimeZone zone = absl::LocalTimeZone();
@@ -33,7 +33,7 @@ Result<absl::TimeZone, std::string> zone_of_host() {
   if (name.ends_with("localtime")) name = std::filesystem::read_symlink("/etc/localtime", ignored);
   const bool is_rule = name.ends_with('0') && !name.contains('/');  // such as "UTC0"
   if (name.size() <= 1 || is_rule || name.ends_with("UTC") || name.ends_with("GMT")) return zone;
-  return zone_of(name, "UTC");  // It says which zone is missing.
+  return zone_of(name, "UTC");  // Its error names the missing zone.
 }
 
 }  // namespace
@@ -75,7 +75,7 @@ std::string local_zone_name() {
     }
   }
   if (name.empty()) name = "UTC";
-  // The name is only a guess, so check that it gives this machine's times in winter and in summer.
+  // The name is only a guess, so check that it gives this host's times in winter and in summer.
   const Result<absl::TimeZone, std::string> named = zone_of(name, {});
   return named && has_same_clocks(*named, *own) ? name : "";
 }

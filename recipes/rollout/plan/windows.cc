@@ -336,7 +336,7 @@ std::vector<std::string> Windows::warnings(const std::vector<std::string>& windo
     return {};
   }
   // A maintenance window that names no time zone is interpreted as UTC. Warn about that default
-  // only if this machine, or another window or blackout, uses a zone other than UTC.
+  // only if this host, or another window or blackout, uses a zone other than UTC.
   const auto is_not_utc = [](const absl::TimeZone& zone) {
     return !has_same_clocks(zone, absl::UTCTimeZone());
   };

@@ -15,7 +15,7 @@ namespace conclave::rollout {
 // 1970. Parsing reads the tzdata files, while the methods of a parsed object do no I/O.
 class Windows {
  public:
-  // `local_zone` is the time zone that "local" means. If it is empty, this machine's zone is used.
+  // `local_zone` is the time zone that "local" means. If it is empty, this host's zone is used.
   // Fails with invalid_argument, naming the faulty window, blackout or zone.
   static Result<Windows> parse(const std::vector<std::string>& windows,
                                const std::vector<std::string>& blackouts,

@@ -12,13 +12,13 @@
 
 namespace conclave::rollout {
 
-// Sorts instances by their machine. A machine goes by the name of its RolloutRequest::drain_host.
+// Maps instances to their hosts. A host is identified by its RolloutRequest::drain_host.
 class Aliases {
  public:
   void add(LocatedHost machine);
   // Whether `host` is an address or a name of a machine that has named more than one.
   bool has(const std::string& host) const { return with_aliases_.contains(host); }
-  // An instance on a machine that was not added goes by the host in its address.
+  // Returns the instance's host, or the host part of its address if no added host matches.
   std::string host_of(const Location& instance) const;
   // Returns the position of the instance's machine among those that were added with a host.
   std::optional<std::size_t> find(const Location& instance) const;
@@ -38,9 +38,9 @@ class Capacity {
  public:
   static void request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn);
 
-  // `answer` is the reply to request(). Machines that hold a permit (`holders`) count as down.
-  // So do those that hold a permit of another rollout (`others`), but not in each other's eyes:
-  // they are away already, and could otherwise wait for each other for ever.
+  // `response` is the result of request(). Hosts with a permit (`holders`) count as down. So do
+  // hosts with another rollout's permit (`others`), except when the requesting host has such a
+  // permit too. Otherwise two hosts that are already down could wait for each other for ever.
   Capacity(const std::vector<RolloutPlan::KeepUp>& terms, const std::vector<Holder>& holders,
            const TxnResult& response, Aliases aliases = {}, const std::vector<Holder>& others = {});
 
@@ -59,7 +59,7 @@ class Capacity {
   // Returns the key prefixes of the instances that are up on this machine, for each service that
   // has any. If there is none, upgrading the machine cannot cause a shortage.
   std::map<std::string, std::vector<std::string>> instances_on(const std::string& drain_host) const;
-  // The keys of those `others` whose machines have an instance up.
+  // The keys of the other rollouts' permits whose hosts have an instance up.
   const std::set<std::string>& counted_permits() const { return counted_permits_; }
   // Adds compares that fail the transaction if an instance that must stay up has changed since the
   // read. Only about 50 instances fit into a transaction, and the rest are not compared.
@@ -84,7 +84,7 @@ class Capacity {
     std::int64_t up = 0;
     std::int64_t staying = 0;  // The number of instances that are up on machines without a permit.
     std::int64_t leaving = 0;  // How many of those are on machines with another rollout's permit.
-    std::string stuck{};       // Names such a permit that will not end by itself.
+    std::string stuck{};       // Advice, if such a permit is overdue or has failed.
   };
 
   void take(const std::vector<KeyValue>& kvs, const Aliases& aliases,
@@ -104,8 +104,8 @@ class Capacity {
 class CapacityReader {
  public:
   void request(Txn& txn) { Capacity::request(requested_ = wanted_, txn); }
-  // Parses the reply to request(). Returns nullopt if the request read no services, or if the plan
-  // has since changed which services must keep how many instances up.
+  // Parses the response to request(). Returns nullopt if the request read no services, or if the
+  // plan has since changed which services must keep how many instances up.
   std::optional<Capacity> take(const Snapshot& snapshot, const TxnResult& response,
                                const RolloutRequest& request,
                                const std::vector<Holder>& others = {});
@@ -118,7 +118,7 @@ class CapacityReader {
 
   // The key prefixes of the instances that were up on this host at revision().
   const std::set<std::string>& own_instances() const { return own_instances_; }
-  // Says how many they are in each service. Of hosts with the same cost, all can be spared or none.
+  // Encodes this host's instance count per service. keep_up treats hosts of equal cost alike.
   const std::string& cost() const { return cost_; }
   std::int64_t revision() const { return revision_; }
 

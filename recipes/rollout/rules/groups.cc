@@ -46,8 +46,8 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
   const std::string refuses = group.text() + " cannot spare this host ";
   const std::string resume =
       "; end that with " + advised_command("elect", {group.election}, {{"--resume"}});
-  // A pause refills no server, so a restart could destroy the last copy. That also holds for a
-  // member that counts as down, whose service may still be running.
+  // In a paused election, no server recovers lost data, so a restart could destroy the last copy.
+  // That also applies to a member that counts as down, whose service may still be running.
   if (group.is_paused && std::ranges::any_of(group.members, keeps_lost_data_here)) {
     return RolloutRefusal{RolloutReason::group_busy,
                           refuses + "while another server lacks its data in a pause" + resume};
@@ -61,7 +61,7 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
     busy = {RolloutReason::group_busy, formatted("{}while {} holds a permit", refuses, other->id)};
   }
   if (busy && group.has_positions) return busy;
-  // The end of a pause lets a leader hand over, which helps only if another machine can lead.
+  // A paused leader cannot hand over. Wait for a resume, but only if another host could lead.
   if (group.is_paused && group.has_positions && group.can_hand_over()) {
     return RolloutRefusal{RolloutReason::group_busy, refuses + "during its pause" + resume};
   }
@@ -84,7 +84,7 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
                                                         " is healthy and in service"};
 }
 
-// Keeps a service's last healthy instance until another one gets requests.
+// Refuses to drain a service's last healthy instance until another instance gets requests.
 std::optional<RolloutRefusal> health_obstacle(const ServiceGroup& service) {
   if (!service.serving.empty() || service.idle_ids.empty()) return std::nullopt;
   return RolloutRefusal{

@@ -61,15 +61,15 @@ struct GroupSurvey {
   std::vector<Group> groups{};
   std::vector<Holder> other_permits{};
   std::vector<Compare> guards{};  // These compares fail once another rollout admits a host.
-  // A busy rollout would make `guards` fail again and again. So a host that can surely be spared
-  // uses only the compares that fail once another rollout may have admitted its own machine.
+  // A busy rollout would make `guards` fail repeatedly. So a host that no group depends on uses
+  // these compares instead, which fail only if another rollout may have admitted the same host.
   std::vector<Compare> host_guards{};
   bool needs_all_guards = true;
   std::vector<OtherRun> own_runs{};
   std::string reboot_mode{};               // See Holder::reboot_mode.
   std::vector<std::string> other_plans{};  // The names of the other rollouts that exist.
   std::vector<std::string> aborted_plans{};
-  // The permits under which upgrades of the machine have failed there; see Keys::unrepaired.
+  // The permits of this host's failed upgrades in other rollouts; see Keys::unrepaired.
   std::vector<Holder> failed_upgrades{};
   // When the host's upgrade script last postponed the upgrade after the host had been drained.
   std::int64_t not_now_ms = 0;
@@ -83,15 +83,15 @@ struct GroupSurvey {
   std::vector<std::string> aliases{};
   std::vector<std::string> shared_names{};
   LocatedHost machine{};  // The host's machine, including those names.
-  // What keeps its instances and candidates out of service, in rollouts that the user may read.
+  // The drains on this host's instances and candidates, from rollouts that the user may read.
   std::vector<Drain> own_drains{};
 
   bool reboots() const { return !reboot_mode.empty() && reboot_mode != kNeverReboots; }
-  // Returns the drains that a rollout has left on the machine. If there is one, the host is *away*:
-  // it counts as if it still held a permit, in every plan, and upgrading it costs no capacity.
+  // Returns the drains that rollouts have left on this host. A host with such a drain is called
+  // *away*. Every plan treats it as if it held a permit, and upgrading it costs no capacity.
   std::vector<Drain> left_drains() const;
-  // Returns the ids of the groups that the host's upgrade may repair: the services whose checks it
-  // fails and, if it is away, the groups in which it is drained or unhealthy.
+  // Returns the ids of the groups that upgrading this host may repair: services whose checks fail
+  // here and, if the host was left drained, groups in which it is drained or unhealthy.
   std::set<std::string> missing_from() const;
 
   // Returns one line for each group that this host belongs to. The lines are stored in its permit.

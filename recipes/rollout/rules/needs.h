@@ -8,35 +8,34 @@
 
 #include "conclave/rollout/stored/entries.h"
 
-// Decides whether a host that is away, or whose instance fails, may pass the canaries. Does no I/O.
+// Decides whether a drained or unhealthy host may upgrade before the canaries. Does no I/O.
 //
-// Only a canary knows what runs on its machine. So a canary that cannot be spared stores which
-// group needs it, and a host that is missing from that group may go first. If another group cannot
-// spare that host either, the host stores that group in the same way.
+// A canary may be blocked because one of its groups lacks another host. The canary then stores that
+// group's id, and a host that is missing from the group may go first. If that host is blocked by
+// another group in turn, it stores that group's id in the same way.
 namespace conclave::rollout {
 
 // The keys below Keys::needs, as of one snapshot.
 class Needs {
  public:
-  // Adds the reads to `txn`.
   static void request(const Keys& keys, Txn& txn);
   static Needs read(const Keys& keys, const Snapshot& snapshot, const TxnResult& response);
 
-  // Whether every canary that is due has been refused, and no upgrade is under way that could help.
+  // Whether every pending canary was refused, and no running upgrade could unblock one.
   bool are_canaries_stuck() const { return are_canaries_stuck_; }
-  // Whether they are stuck, and no command or result has come since a refusal.
+  // Whether the canaries are stuck, and a refusal is newer than the last command or result.
   bool call_for_anybody() const;
-  // Whether they are stuck for lack of a host that is missing from `groups`.
+  // Whether the canaries are stuck because one of `groups` lacks a host.
   bool call_for(const std::set<std::string>& groups) const;
-  // Returns the value which says that `group` cannot spare the snapshot's host, or nullopt if the
-  // store has that value. `group` is empty if the return of no other host would help.
+  // Returns the value to store if `group` blocks the snapshot's host, or nullopt if it is already
+  // stored. Pass an empty `group` if repairing another host would not help.
   std::optional<std::string> update(const std::string& group) const;
 
  private:
   struct Need {
     std::string group{};
     std::int64_t round = 0;
-    // The revision of the latest command or result. The next one may have ended the shortage.
+    // The revision of the last command or result. A later one makes this entry stale.
     std::int64_t after = 0;
 
     void describe(session::FieldCodec& codec);

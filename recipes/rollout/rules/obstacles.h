@@ -23,13 +23,13 @@ std::optional<RolloutRefusal> final_refusal(const Keys& keys, const Snapshot& sn
 // the rollout is paused, `hold` excludes the host. The snapshot must have a plan.
 std::vector<RolloutRefusal> stops(const Snapshot& snapshot);
 // Returns all temporary reasons why the host is not admitted now, in the order of RolloutReason.
-// RolloutPlan::keep_up is checked separately, in capacity.h. The snapshot must have a plan.
-// A host that `is_needed` by the canaries (see needs.h) goes with them.
+// RolloutPlan::keep_up is checked separately, in capacity.h. The snapshot must have a plan. If
+// `is_needed` is true, the host is treated like a canary; see needs.h.
 std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& windows,
                                       const std::string& zone, std::int64_t now_ms,
                                       bool is_needed = false);
-// Whether a brief snapshot has left out permits that the rules must look at. It has not if the plan
-// only counts permits, the oldest is of this plan, and each has a timer that is still running.
+// Whether a brief snapshot omits permits that the rules need. A count is enough if the plan only
+// limits their number, the oldest permit is of this plan, and all deadline timers still run.
 bool needs_all_permits(const Snapshot& snapshot, std::int64_t now_ms, bool waits);
 
 // Returns the wait between waves. If the plan requires a second health check, the wait is at least

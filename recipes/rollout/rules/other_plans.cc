@@ -15,8 +15,8 @@ namespace {
 constexpr std::size_t kGuardedRolloutsMax = 96;
 constexpr std::int64_t kLongCheckMs = 600'000;
 
-// A check that fails is normal for a while after a boot. But if an operator has given the waiting
-// plan a command since the check began, that may be the answer to the failure.
+// A health check may fail for a while after a boot. But if an operator has sent the waiting plan a
+// command since the check began, assume that the command is meant to repair the host.
 bool needs_repair(const OtherRun& run, const Snapshot& snapshot, std::int64_t now_ms) {
   if (run.permit.is_counted() || run.permit.is_late(now_ms)) return true;
   if (run.phase.kind != kCheckingActivity && run.phase.kind != kReturningActivity) return false;
@@ -27,7 +27,7 @@ bool must_wait_for(const OtherRun& run, const Snapshot& snapshot, bool reboots,
                    std::int64_t now_ms) {
   const Holder& permit = run.permit;
   if (!reboots && !permit.may_reboot()) return false;
-  // A routine reboot repairs nothing, but an upgrade's command may have left the reboot to it.
+  // A routine reboot repairs nothing, so it waits, unless the upgrade itself awaits that reboot.
   if (reboots && permit.is_upgrade() && snapshot.plan.value().terms.is_standing()) {
     return permit.reboot_mode == kRebootsIfNeeded || run.phase.kind != kRebootingActivity;
   }
@@ -37,8 +37,8 @@ bool must_wait_for(const OtherRun& run, const Snapshot& snapshot, bool reboots,
   return !needs_repair(run, snapshot, now_ms);
 }
 
-// A reboot could leave a half-upgraded machine unable to start. Returns why the host must not risk
-// that, or "". Only an upgrade that an operator has ordered since the failure may be the repair.
+// Rebooting a half-upgraded host could leave it unbootable. Returns why the host must not reboot,
+// or "". The exception is an upgrade ordered after the failure, which may be the repair.
 std::string damage_of(const Snapshot& snapshot, const GroupSurvey& survey) {
   if (!survey.reboots()) return "";
   const bool is_standing = snapshot.plan.value().terms.is_standing();
@@ -49,7 +49,7 @@ std::string damage_of(const Snapshot& snapshot, const GroupSurvey& survey) {
       return "it is left drained by the rollout " + drain.rollout;
   }
   for (const Holder& failed : survey.failed_upgrades) {
-    // Any command rewrites the plan, so the clocks have to confirm that the plan is the later one.
+    // Any command raises the plan's revision, so also check by timestamps that the plan is newer.
     const bool is_later = snapshot.round() > std::max(failed.round, failed.since_ms);
     const bool may_repair = !is_standing && snapshot.plan_revision > failed.mod_revision &&
                             (is_later || snapshot.record.begun);
@@ -89,14 +89,14 @@ void add_other_plan(const Keys& keys, const std::vector<KeyValue>& kvs,
       Holder failed =
           Holder::decode(Keys::id_in(keys.unrepaired, kv.key), kv.value, kv.mod_revision);
       failed.rollout = keys.name;
-      // The next attempt may need a reboot by another plan.
+      // Ignore the failure while a retry runs, because the retry may need another plan's reboot.
       if (!at_work.contains(failed.id) && is_for_same_host(failed, request))
         survey.failed_upgrades.push_back(std::move(failed));
     }
   }
   if (survey.guards.size() >= kGuardedRolloutsMax) return;
   survey.guards.push_back(no_admission);
-  // The timer for reboots may know the machine under another id.
+  // A standing plan may know this host under another id, so compare all of its admissions.
   survey.host_guards.push_back(is_standing ? no_admission : no_own_admission);
 }
 
@@ -111,7 +111,7 @@ bool is_for_same_host(const Holder& permit, const RolloutRequest& request) {
   if (permit.id == request.id && has_same_system) return true;
   const bool has_same_directory = permit.machine == request.machine;
   if (permit.drain_host.empty() || request.drain_host.empty()) {
-    // With --drain, a run stands for everything on its system.
+    // A run with --drain covers all instances on its host.
     return has_same_directory || (permit.drain_host != request.drain_host &&
                                   is_same_network(permit.fingerprint, request.fingerprint));
   }

@@ -7,7 +7,7 @@
 
 #include "conclave/rollout/rules/groups.h"
 
-// Keeps a machine's reboot under one plan apart from its work under another. Does no I/O.
+// Keeps one rollout from rebooting a host while another rollout works on it. Does no I/O.
 //
 // A host that waits for another plan has no permit of its own plan, so two plans cannot wait for
 // each other. The exception is a run that another run's command has started. The caller leaves the
@@ -26,8 +26,8 @@ bool is_for_same_host(const Holder& permit, const RolloutRequest& request);
 std::optional<RolloutRefusal> host_obstacle(const Snapshot& snapshot, const GroupSurvey& survey,
                                             std::int64_t now_ms);
 
-// Whether another plan's reboot of this machine is under way, from its drain to its check. A
-// recheck needs no permit, but takes its turn too, because it would fail for the reboot.
+// Whether another rollout is rebooting this host, at any stage from drain to health check. A
+// recheck needs no permit, but must wait for that reboot, which would make it fail.
 bool is_rebooting(const GroupSurvey& survey, std::int64_t now_ms);
 
 }  // namespace conclave::rollout

@@ -31,8 +31,8 @@ struct AbsentMachine {
 
 }  // namespace
 
-// Machines behind different routers may have the same address. Only the first part of a fingerprint
-// survives a reboot, but clones share that part, so the address or the id has to agree too.
+// Machines behind different routers may have the same address. Only a fingerprint's first part
+// survives a reboot, but clones share that part, so the address or the id must match too.
 bool is_of_host(const LocatedHost& own, const std::string& host, const std::string& fingerprint,
                 bool has_its_id) {
   if (!fingerprint.empty() && !own.fingerprint.empty()) {
@@ -96,7 +96,7 @@ std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const
     }
   }
   for (const auto& [name, drain] : drained_here) {
-    // On a machine that is in service, the drain of an id that has gone may be long outdated.
+    // If the host is serving, a drain on a vanished instance may be stale, so ignore that drain.
     const bool counts =
         served_here.empty() || (registered_here.contains(name) && !served_here.contains(name));
     if (own_drains != nullptr && counts) own_drains->push_back(drain);

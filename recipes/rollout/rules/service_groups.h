@@ -11,12 +11,12 @@
 // Keeps a host from draining the last instance of a service while another machine of that service
 // is away: it holds a permit, or a rollout has left it drained. Does no I/O.
 //
-// A machine that is away has no instance to lose, so hosts cannot wait for each other. groups.h
-// also protects the last instance if the others are down. RolloutPlan::keep_up is stricter.
+// A host that is away is never blocked by this rule, so hosts cannot deadlock. groups.h also
+// protects the last instance if the others are down. RolloutPlan::keep_up is stricter.
 namespace conclave::rollout {
 
-// A service that has an instance which gets requests on the machine that is asking for a permit,
-// or which fails its check there while other machines serve.
+// A service whose instance on the requesting host either gets requests, or fails its health check
+// while other hosts serve.
 struct ServiceGroup {
   std::string name{};
   std::vector<Location> serving{};  // The instances on other machines that get requests.
@@ -35,24 +35,23 @@ struct ServiceGroup {
 inline std::string group_id(const std::string& service) {
   return "service " + service;
 }
-// The same for a service that only lacks healthy instances.
+// Like group_id(), for a service that lacks healthy instances but has no drained host.
 inline std::string repair_id(const std::string& service) {
   return "repair " + service;
 }
 
-// Whether a permit or a drain that names this host and fingerprint is of `own`.
+// Whether a permit or drain with this `host` and `fingerprint` belongs to the host `own`.
 bool is_of_host(const LocatedHost& own, const std::string& host, const std::string& fingerprint,
                 bool has_its_id = false);
 
-// Returns the services that would lose an instance if `own` were drained, or that fail on it.
-// `kvs` are the registry's keys, sorted. The entry of an election's leader is left out, because it
-// moves.
-// `own_drains` gets the machine's drains in the other services, in which it gets no requests.
+// Returns the services that would lose an instance if `own` were drained, or that fail on it. `kvs`
+// are the registry's sorted keys. Election leaders' entries are ignored, because they move.
+// `own_drains` receives the host's drains in services for which it gets no requests.
 std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const LocatedHost& own,
                                          std::vector<Drain>* own_drains = nullptr);
 
-// Returns why `own`, whose host is `id`, must wait, or nullopt. `permits` are of all rollouts.
-// If the service lacks a host that has failed, `short_group` gets its group_id().
+// Returns why the host `own`, with the id `id`, must wait, or nullopt. `permits` covers all
+// rollouts. If a failed host is the cause, `short_group` receives the service's group_id().
 std::optional<RolloutRefusal> service_obstacle(const std::vector<ServiceGroup>& services,
                                                const std::vector<Holder>& permits,
                                                const LocatedHost& own, const std::string& id,

@@ -25,7 +25,7 @@ struct KeptServices {
   // The machines that run an instance of any service. The caller fills this in from
   // read_machines(). It is nullopt if the user lacks permission to read all services.
   std::optional<std::set<std::string>> machines{std::in_place};
-  std::vector<Holder> other_permits{};  // Those of other rollouts. The caller fills this in too.
+  std::vector<Holder> other_permits{};  // Other rollouts' permits, filled in by the caller.
 };
 
 // Reads the services in `terms`, omitting those that the user has no permission to read. Blocks.

@@ -122,8 +122,8 @@ void Change::count_begun(Holder& holder) {
   if (!is_current(holder)) return;
   holder.fresh = !snapshot_.record.begun;
   if (holder.fresh) ++tally_.begun;
-  // A backup from before a retry has the host as done, and counts it in the first wave. This
-  // attempt takes that place. admit() has already given the place up.
+  // A backup from before a retry shows the host as done, and counts it in the first wave. Do not
+  // count it twice. admit() has already subtracted it.
   const bool is_counted = !admits_ && snapshot_.record.state == HostState::done;
   if (is_counted && !tally_.past_first && tally_.first > 0) --tally_.first;
   if (holder.first_wave && !tally_.past_first) ++tally_.first;
@@ -246,7 +246,7 @@ void Change::record(const Holder& holder, HostState state, const std::string& re
   }
 }
 
-// Tells other plans whether the machine may be half upgraded; see rules/other_plans.h.
+// Records for other rollouts whether the host may be half upgraded; see rules/other_plans.h.
 void Change::note_damage(Holder holder, HostState state) {
   if (!holder.is_upgrade()) return;
   const std::string key = Keys::of(keys_.unrepaired, holder.id);

@@ -22,12 +22,11 @@ class Change {
   Holder admit(const RolloutRequest& request, const std::string& token,
                std::vector<std::string> groups = {}, std::vector<std::string> services = {},
                std::string reboot_mode = {});
-  // Makes every transaction fail that is still in flight and would grant a permit.
+  // Makes all in-flight transactions that would grant a permit fail.
   void cancel_admissions() { rewrites_tally_ = true; }
   void finish(const Holder& holder, const RolloutResult& result);
   // Counts an overdue host as a failure, and frees its permit if the plan has release_overdue. A
-  // host that is late with its second health check counts as a failure too, but can still report
-  // it.
+  // late second health check also counts as a failure, but the host can still report it.
   void settle_overdue(const Holder& holder);
   // Deletes the permit, but keeps its key below Keys::receipts. From that leftover key, the host
   // learns that the permit was revoked and not lost.
@@ -65,7 +64,7 @@ class Change {
   void put(std::string key, std::string value);
   void erase(std::string key, std::string range_end = "");
   Failures& failures() { return failures_; }
-  // Clears the failures and the stop. Whatever fails afterwards counts.
+  // Clears the failures and the stop. Later failures count again.
   void forgive();
   void apply_budget(std::int64_t budget, const std::string& latest);
 

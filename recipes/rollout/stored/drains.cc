@@ -36,7 +36,7 @@ std::string without_version(const std::string& text, const std::string& version)
   return absl::StrReplaceAll(text, {{version, "\n"}});
 }
 
-// A lone letter, as in "v5.1", says nothing about the work.
+// A single letter, as in "v5.1", is too little to identify a series of rollouts.
 bool has_word(const std::string& name) {
   return std::ranges::count_if(name, [](unsigned char c) { return std::isalpha(c) != 0; }) > 1;
 }
@@ -77,7 +77,7 @@ bool Drain::is_same_work(const KeyValue& plan, const Drain& later,
                          const std::string& later_version) const {
   if (have_common_digest(script, later.script) || have_common_digest(check, later.check))
     return true;
-  // A pipeline that names each plan after its version shows by that name which plans are its own.
+  // A pipeline may name each plan after its version. Equal names without the version then match.
   const std::optional<StoredPlan> own = StoredPlan::decode(plan.value);
   if (!is_work_known() && own) {
     const std::string stem = without_version(rollout, own->terms.version);

@@ -32,7 +32,7 @@ struct Drain {
   // The digests_of() the upgrade's script and of its --until. Releases up to 0.7 store neither.
   std::vector<std::string> script{};
   std::vector<std::string> check{};
-  // These are not stored. They are set by whoever has found the drain in the registry.
+  // The next three fields are not stored. The code that reads the registry sets them.
   std::string service{};
   std::int64_t mod_revision = 0;
   bool has_instance = true;
@@ -43,14 +43,14 @@ struct Drain {
   // failed. `permit` is the result of reading permit_key(), with an empty value if it is absent.
   bool is_attended(const KeyValue& permit) const;
   bool is_same_run(const Drain& other) const;
-  void describe(session::FieldCodec& codec);  // The notes that it adds to an override.
+  void describe(session::FieldCodec& codec);  // The drain's extra fields in an override.
   // Whether both the instance and the plan are gone, so that nothing is left to wait for. `plan` is
-  // the result of reading plan_key(). A plan that was created after the drain only has its name.
+  // the result of reading plan_key(). A plan created after the drain merely reuses the name.
   bool is_abandoned(const KeyValue& plan) const;
-  // False if the run has recorded neither its script nor its check, so it may have had any.
+  // Whether the run has recorded a digest of its script or of its health check.
   bool is_work_known() const { return !script.empty() || !check.empty(); }
-  // Whether a success of the run `later` shows that what this run has left broken is repaired.
-  // `plan` is the result of reading plan_key().
+  // Whether the run `later` does the same work as this run, so that its success repairs this run's
+  // failure. `plan` is the result of reading plan_key().
   bool is_same_work(const KeyValue& plan, const Drain& later,
                     const std::string& later_version) const;
 };
@@ -59,9 +59,9 @@ struct Drain {
 // write that into the command. Returns nothing for an empty command, or without a version.
 std::vector<std::string> digests_of(const std::string& command, const std::string& version);
 
-// Whether the version `round` of `plan` takes the place of `other_plan`, as where each release has
-// its own plan. It must be the later one. Unless the other plan is aborted, both must also do the
-// same work, and the other must have a version, and have had no command since `plan` was made.
+// Whether version `round` of `plan` supersedes `other_plan`, as when each release has its own plan.
+// `plan` must be newer. Unless `other_plan` is aborted, it must also do the same work, have a
+// version, and have received no command since `plan` was created.
 bool has_replaced(const KeyValue& plan, std::int64_t round, const KeyValue& other_plan,
                   bool is_same_work);
 

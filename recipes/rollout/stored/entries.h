@@ -29,7 +29,7 @@ struct Keys {
   explicit Keys(std::string_view rollout, std::string_view client_namespace = {});
 
   std::string name;
-  std::string key_namespace;  // Only for the commands that messages advise.
+  std::string key_namespace;  // Used only in the commands that messages suggest.
   std::string root;
   std::string shared = root + "s/";
   // Stores the plan, and whether it is paused or aborted. Each operator command rewrites this key.
@@ -190,11 +190,11 @@ struct Holder {
   std::vector<std::string> groups{};  // The cluster and elections that the host is a member of.
   std::string fingerprint{};          // See LocatedHost::fingerprint.
   std::vector<std::string> drain_names{};  // See LocatedHost::shared_names.
-  std::vector<std::string> services{};     // Those that had an instance on the host's machine.
-  // A copy of Record::former_hosts, for whoever ends this permit without reading that record.
+  std::vector<std::string> services{};     // The services with an instance on the host.
+  // A copy of Record::former_hosts, for a process that ends this permit without reading the Record.
   std::vector<std::string> former_hosts{};
   std::string reboot_mode{};  // Whether the run reboots the machine. Empty if that is unknown.
-  bool notes_repair = false;  // Its success deletes its key below Keys::unrepaired, unlike 0.11's.
+  bool notes_repair = false;  // A success deletes its Keys::unrepaired key. False in 0.11.
   std::string rollout{};      // Set only in GroupSurvey::other_permits. Not stored.
   std::string skip_reason{};  // The operator's reason, if is_skipped().
   bool stopping = false;      // The host has seen the skip, and frees the permit after its script.
@@ -318,9 +318,9 @@ struct Snapshot {
   std::string list{};         // The pieces of the host list that were read, concatenated.
   std::uint64_t cluster = 0;  // The id of the cluster that answered, or 0 if unknown.
   std::string restored{};     // If a restore has paused the rollout, the reason to display.
-  // How many permits and timers of deadlines exist, if the read has left some of them out.
+  // The numbers of permits and of deadline timers. Set only if a brief read has omitted some.
   std::int64_t permit_count = 0, timer_count = 0;
-  std::int64_t oldest_permit_revision = 0;  // its create revision; set with `permit_count`
+  std::int64_t oldest_permit_revision = 0;  // a create revision; set with `permit_count`
 
   std::int64_t permits() const { return std::max<std::int64_t>(permit_count, std::ssize(holders)); }
   const Holder* own() const;
@@ -334,8 +334,8 @@ struct Snapshot {
   // If `is_brief`, it reads the oldest permit and the host's own, and only counts the others.
   static Txn request(const Keys& keys, const std::string& id, const std::string& token = "",
                      bool is_brief = false);
-  // Builds a snapshot from the answer to request(). `timers` remembers the timers that this process
-  // has seen so far, and `cluster` is the id of the cluster that answered. Errors: corrupt.
+  // Builds a snapshot from the response to request(). `timers` remembers the timers that this
+  // process has seen so far, and `cluster` is the id of the cluster that answered. Errors: corrupt.
   static Result<Snapshot> read(const Keys& keys, const std::string& id, const TxnResult& response,
                                machine::TimerWatch& timers, Instant now, std::uint64_t cluster = 0);
 };

@@ -15,7 +15,7 @@ constexpr std::chrono::seconds kReportTimeout(1);
 constexpr std::int64_t kRepeatIntervalMs = 600'000;
 constexpr Duration kRenewalIntervalMax = std::chrono::seconds(3);
 
-// Renews `lease`, or gets a new lease if that one is 0 or has expired. Returns 0 if there is none.
+// Renews `lease`, or grants a new lease if it is 0 or has expired. Returns 0 if the grant fails.
 LeaseId renewed_lease(Store& store, LeaseId lease, std::chrono::seconds ttl) {
   const Instant deadline = store.executor().now() + kReportTimeout;
   if (lease != 0) {

@@ -17,7 +17,7 @@ inline constexpr const char* kRebootingActivity = "rebooting";
 inline constexpr const char* kCheckingActivity = "checking";
 inline constexpr const char* kReturningActivity = "returning";
 
-// A host's report of what it is doing. Only rules/needs.h and rules/other_plans.h decide by it.
+// A host's current activity. It is for display, except in rules/needs.h and other_plans.h.
 struct HostReport {
   std::string kind{};  // One of the values of RolloutHost::activity, such as "draining".
   std::string text{};
@@ -31,7 +31,7 @@ struct HostReport {
   void describe(session::FieldCodec& codec);
 };
 
-// A host's sign of life, with its promise to give the next one within `every`.
+// A host's heartbeat. The next heartbeat is expected within `every`.
 struct CheckIn {
   std::int64_t time_ms = 0;
   std::chrono::milliseconds every{};
@@ -43,7 +43,7 @@ struct CheckIn {
 // a second, and errors are ignored. The store must outlive this object.
 class HostReporter {
  public:
-  // Give `boot_id` only if the host asks for its turn in order to reboot.
+  // Pass `boot_id` only if the host requests a permit in order to reboot.
   HostReporter(Store& store, const std::string& rollout, std::string id, std::string boot_id = {})
       : store_(store), keys_(rollout), id_(std::move(id)), boot_id_(std::move(boot_id)) {}
 
@@ -54,9 +54,9 @@ class HostReporter {
   void keep_reporting(const HostReport& report, std::chrono::seconds ttl,
                       const std::stop_token& stop) const;
   void withdraw() const;
-  // Under a standing plan, withdraws the wish to reboot if the host has booted since.
+  // Under a standing plan, deletes the host's pending reboot request if it has since rebooted.
   void withdraw_before_boot(const std::string& boot_id) const;
-  // Reports a postponed upgrade. The time of the first one stays until a success or a boot.
+  // Reports a postponed upgrade. The first postponement's time is kept until a success or boot.
   void report_postponed(std::string why) const;
   // Stores the time of a successful upgrade. A plan without a version has no other trace of it.
   void report_success() const;

@@ -15,7 +15,7 @@ using session::Fields;
 void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
   if (kv.key.starts_with(keys.holders)) {
     std::string id = Keys::id_in(keys.holders, kv.key);
-    if (id == snapshot.id && snapshot.own() != nullptr) return;  // It is also the oldest permit.
+    if (id == snapshot.id && snapshot.own() != nullptr) return;  // Already read as the oldest.
     snapshot.holders.push_back(Holder::decode(std::move(id), kv.value, kv.mod_revision));
   } else if (kv.key == keys.tally) {
     snapshot.tally = Tally::decode(kv.value, snapshot.round());

@@ -23,18 +23,18 @@ namespace conclave::cli {
 namespace {
 
 constexpr std::string_view kHostHeadings[] = {"host", "hosts", "hostname", "hostnames", "hostid"};
-// These name the hosts' column only if none of the above does. They might also be a host's name.
+// These headings count only if none of kHostHeadings is present. They could also be host names.
 constexpr std::string_view kVagueHostHeadings[] = {"name",     "names",   "id",         "fqdn",
                                                    "server",   "servers", "servername", "machine",
                                                    "machines", "node",    "nodes",      "nodename"};
 constexpr std::string_view kZoneHeadings[] = {"zone", "zones", "zonename", "az",
                                               "availabilityzone"};
-// These may or may not be what --zone-limit is meant to count.
+// Headings that might, but need not, mean the zones that --zone-limit counts.
 constexpr std::string_view kVagueZoneHeadings[] = {
     "rack",    "racks",         "rackid",     "rackname",  "cabinet", "room",
     "dc",      "site",          "location",   "region",    "pod",     "cell",
     "chassis", "failuredomain", "datacenter", "datacentre"};
-// Other tools print these beside the names of hosts.
+// Headings of other columns that tools commonly print beside host names.
 constexpr std::string_view kOtherHeadings[] = {
     "status", "state", "role",   "roles", "age",   "version", "ip",    "address", "ipaddress",
     "port",   "type",  "uptime", "os",    "owner", "note",    "notes", "comment", "env"};
@@ -81,8 +81,8 @@ std::optional<std::string> take_quoted_cell(std::string_view& text) {
   return std::nullopt;
 }
 
-// Returns the size of the inventory's variable that begins `text`, such as note="old box" or
-// roles=web,cache. It is 0 if there is none, and nothing if a quote is not closed.
+// Returns the length of the Ansible variable at the start of `text`, such as roles=web,cache.
+// Returns 0 if there is no variable, and nullopt if a quote is not closed.
 std::optional<std::size_t> inventory_variable_size(std::string_view text) {
   std::size_t at = text.find_first_of("=,;\t \n");
   if (at == std::string_view::npos || text[at] != '=') return 0;
@@ -169,7 +169,7 @@ std::vector<std::size_t> columns_headed(const HostCells& header,
   return columns;
 }
 
-// The layout that `line` announces, if it is a header. A vague heading counts only `at_top`.
+// Returns the layout if `line` is a header. kVagueHostHeadings count only if `at_top` is true.
 Result<std::optional<HostsLayout>> as_hosts_header(std::string_view line, std::size_t number,
                                                    bool at_top) {
   for (const std::string_view separators :
@@ -241,9 +241,9 @@ Result<HostsLayout> take_hosts_header(std::string_view& text, std::vector<std::s
   return HostsLayout{};
 }
 
-// "web1 ansible_host=10.0.0.1 zone=a" becomes "web1 a". If none of the variables of such a row is
-// the zone, it returns them. But a variable of the user's own that stands alone, as in
-// "web1 switch=3", stays the zone as it is.
+// "web1 ansible_host=10.0.0.1 zone=a" becomes "web1 a". If no variable names the zone, returns the
+// ignored variables. Exception: a single custom variable, as in "web1 switch=3", is kept unchanged
+// as the zone.
 HostCells drop_inventory_variables(HostCells& cells) {
   const auto is_variable = [](const std::string& cell) {
     const std::size_t equals = cell.find('=');
@@ -267,7 +267,7 @@ HostCells drop_inventory_variables(HostCells& cells) {
   return {};
 }
 
-// A variable of the user's own might be meant as the zone.
+// Warns about an ignored custom variable, because it might have been meant as the zone.
 void warn_of_variables(const HostCells& ignored, std::size_t line, HostsFile& file) {
   const auto own = std::ranges::find_if(
       ignored, [](const std::string& variable) { return !variable.starts_with("ansible_"); });
@@ -276,7 +276,7 @@ void warn_of_variables(const HostCells& ignored, std::size_t line, HostsFile& fi
       line, shown_cell(*own) + " is ignored, so the host has no zone; name one variable zone");
 }
 
-// Rows that other tools and spreadsheets add around the hosts. Empty: it may be a host.
+// Detects group, label and total rows. Returns why the row is no host, or "" if it may be one.
 std::string why_no_host(const HostCells& cells, const HostsFile::Host& host,
                         const std::vector<HostsFile::Host>& above) {
   constexpr std::string_view kSumLabels[] = {"total", "totals", "grandtotal", "sum", "count"};
@@ -293,7 +293,7 @@ std::string why_no_host(const HostCells& cells, const HostsFile::Host& host,
   }
   const bool is_count = id.starts_with('(') || (cells.size() > 1 && cells[1].starts_with('(') &&
                                                 is_one_of(id, kHostHeadings));
-  // A host may be named "count", and zones may be numbers. The first hosts show whether they are.
+  // A host may be named "count", and zones may be numbers. Earlier rows show if they are.
   const auto has_real_zone = [&] {
     if (!is_number(host.zone)) return !host.zone.empty();
     return host.zone != std::to_string(above.size()) &&
@@ -353,7 +353,7 @@ bool may_begin_with_header(const std::vector<HostsFile::Host>& hosts) {
          });
 }
 
-// Whether the two differ only in their digits, like web1 and web12.
+// Whether two names differ only in their digits, like web1 and web12.
 bool are_numbered_alike(std::string one, std::string other) {
   const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
   std::erase_if(one, is_digit);
@@ -427,7 +427,7 @@ bool may_have_shifted(std::string_view row, const HostCells& cells, const HostsL
          row.rfind(cells.back()) != layout.header_text.find(layout.header[cells.size() - 1]);
 }
 
-// Any text can be an --id, so this is no error. Empty: it looks like a host.
+// Returns a warning for an odd host name, or "". It is no error, because --id takes any text.
 std::string doubt_about_name(const HostsFile::Host& host, bool is_first_line) {
   const std::string id = lower_cased(host.id);
   const bool is_ipv6 = std::ranges::count(id, ':') > 1 &&
@@ -470,7 +470,7 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
     if (!cells) return wrong_hosts_line(line, "a quote is not closed");
     const std::string_view row = before.substr(0, before.size() - text.size());
     next_line += static_cast<std::size_t>(std::ranges::count(row, '\n'));
-    // Files that were joined repeat the header.
+    // Concatenated files repeat the header.
     if (cells->empty() || *cells == layout->header) continue;
     if (layout->header.empty()) warn_of_variables(drop_inventory_variables(*cells), line, file);
     if (may_have_shifted(row, *cells, *layout) && file.doubt_about_zones.empty()) {

@@ -45,7 +45,7 @@ std::string unicode_folded(const std::string& text) {
   return folded ? reinterpret_cast<const char*>(folded.get()) : lower_cased(text);
 }
 
-// The same for "rack-1", "Rack 1", "RACK_01" and "rack-1.".
+// Normalizes a zone name, so that "rack-1", "Rack 1", "RACK_01" and "rack-1." are equal.
 std::string zone_without_spelling(const std::string& zone) {
   const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
   std::string text = unicode_folded(zone);
@@ -69,7 +69,7 @@ std::string zone_without_spelling(const std::string& zone) {
   return plain;
 }
 
-// To join zones can only lower the number of hosts at once, so it is safe even if it is wrong.
+// Merging zones can only lower the number of parallel upgrades, so a wrong merge is safe.
 void join_spellings(HostsFile& file, const std::vector<std::size_t>& lines) {
   std::map<std::string, std::size_t> first_hosts;
   std::set<std::string> told;
@@ -88,9 +88,9 @@ void join_spellings(HostsFile& file, const std::vector<std::size_t>& lines) {
   }
 }
 
-// A spreadsheet saves a merged cell in its first row, and leaves the other rows empty. So every
-// zone is named only once. A single host without a zone is more likely to have none, and so are
-// hosts that come last, after several zones without a gap.
+// A spreadsheet saves a merged cell only in its first row, so each zone then appears once. That is
+// unlikely to be the cause if only one host lacks a zone, or if all hosts without a zone come last,
+// after several zones.
 void check_merged_cells(HostsFile& file, const std::vector<std::size_t>& lines, bool lacks_cells) {
   const ListedHosts& hosts = file.hosts;
   const auto has_zone = [](const HostsFile::Host& host) { return !host.zone.empty(); };
@@ -116,7 +116,7 @@ void check_merged_cells(HostsFile& file, const std::vector<std::size_t>& lines, 
   }
 }
 
-// What the second column of a list seems to hold instead of a zone. Empty: it may be a zone.
+// Returns what the second column seems to hold instead of a zone, or "" if it may be a zone.
 std::string_view other_meaning(const HostsFile::Host& host) {
   const std::string& zone = host.zone;
   if (zone.contains('=')) return "a variable";
@@ -136,8 +136,8 @@ std::string_view other_meaning(const HostsFile::Host& host) {
   return is_any_of(zone, kHostStates) ? "a state" : "";
 }
 
-// An address or another name belongs to one host, so a column whose values repeat may well group
-// the hosts. States do repeat, but a column of states has nothing else.
+// Addresses and aliases are unique, so a column with repeated values probably holds zones. States
+// repeat too, so they are rejected only if the column holds nothing but states.
 void check_unnamed_column(HostsFile& file, const std::vector<std::size_t>& lines) {
   constexpr std::size_t kHostsForPattern = 4;
   const std::string advice = "; remove that column, or add the header host,zone";

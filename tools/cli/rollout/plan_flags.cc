@@ -19,19 +19,19 @@
 namespace conclave::cli {
 namespace {
 
-// An empty value is more likely a variable that is not set than the wish to do without a window.
+// An empty value probably comes from an unset shell variable, so it must not clear the setting.
 Error empty_plan_list(FlagId flag) {
   return usage_error(dashed(flag) + " is empty; to do without, say none");
 }
 
-// Whether it names days, and whether it names a zone.
+// Returns whether the window names days, and whether it names a time zone.
 std::pair<bool, bool> parts_of_window(std::string_view window) {
   return {window.find(':') > window.find_first_of(" \t"),
           window.find_first_of(" \t", window.rfind(':')) != std::string_view::npos};
 }
 
-// Each value of --window may have several windows, but whoever writes
-// 'Mon 02:00-03:00,14:00-15:00 Europe/Berlin' means neither UTC nor every day.
+// A --window value may list several windows, but all must have the same form. In 'Mon
+// 02:00-03:00,14:00-15:00 Europe/Berlin', the user means neither UTC nor every day.
 Result<std::vector<std::string>> plan_windows(const Arguments& arguments, RepeatedFlag flag) {
   const std::string text =
       cleaned_input(ValueKind::word, joined(arguments.get(flag), std::string_view("\0", 1)));
@@ -84,7 +84,6 @@ Result<std::optional<Share>> plan_zone_limit(const Arguments& arguments, TextFla
   return std::optional(*limit);
 }
 
-// A list whose items `parse` reads.
 template <class Item, Result<Item> (*parse)(const std::string&)>
 Result<std::vector<Item>> plan_items(const Arguments& arguments, ListFlag flag) {
   const Result<std::vector<std::string>> texts = plan_list(arguments, flag);

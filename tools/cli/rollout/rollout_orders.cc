@@ -86,8 +86,8 @@ Result<void> check_canaries_can_run(const RolloutState& before, const RolloutPla
   return {};
 }
 
-// A minimum for an unknown service protects nothing, and one without a spare instance admits no
-// host of the service. Instances that are down or were lost lately count, because they can return.
+// Refuses a --keep-up that protects nothing (unknown service) or blocks every host (no spare
+// instance). Instances that are down or were recently lost count, because they can return.
 Result<void> check_minimums(Store& store, const RolloutPlan& before, const RolloutPlan& named) {
   const auto services = rollout::read_kept_services(store, named.keep_up);
   if (!services) return services.error();
@@ -127,7 +127,7 @@ Result<void> check_safeguards(Store& store, const RolloutState& before, const Ro
   return good ? check_minimums(store, before.plan, named) : good;
 }
 
-// Rollouts that this user may not list are passed over.
+// Warns about missing --keep-up flags. Rollouts that the user may not read are skipped.
 void advise_keep_up(Client& client, const RolloutState& state) {
   constexpr std::int64_t kPageKeys = 2000;
   rollout::KeepUpAdvice advice;
@@ -184,7 +184,7 @@ int run_order(const Arguments& arguments, OrderKind kind) {
     return fail(with_needed_permissions(arguments, done.error()));
   }
   if (order.kind == OrderKind::erase) return 0;
-  // Stops are independent, so the operator is shown those that remain. The order stands anyway.
+  // Show what still blocks the rollout. If this read fails, the command has still succeeded.
   Result<RolloutState> state = rollout.status();
   if (!state) return 0;
   if (order.kind == OrderKind::start ||
@@ -198,8 +198,8 @@ int run_order(const Arguments& arguments, OrderKind kind) {
   return print(rollout_text(*state));
 }
 
-// A skip counts towards --fleet, which may leave out a host that only earlier versions have seen.
-// If the rollout cannot be read, the order is tried, and reports the error.
+// A retired host counts towards --fleet, which may not include a host seen only by earlier
+// versions. If the rollout is unreadable, returns true, so that the command reports the error.
 bool should_retire(Store& store, const std::string& name, const std::string& text) {
   const Result<std::string> found = rollout::find_host_of(store, name, text);
   if (!found) return found.error().code != Errc::not_found;
@@ -311,7 +311,7 @@ template <OrderKind kKind>
 constexpr Verb order_row(std::string_view name, std::string_view operands, std::string_view summary,
                          std::string_view example, std::span<const Flag> flags = {},
                          std::string_view details = {}) {
-  // Only `start` can make a second rollout that looks like the first.
+  // Only `start` creates a rollout, so only `start` must refuse look-alike names.
   const ValueKind name_kind =
       kKind == OrderKind::start ? ValueKind::exclusive_name : ValueKind::key_part;
   return {.name = name,

@@ -53,8 +53,8 @@ std::string shown_state(const RolloutState& state, bool json) {
   return json ? rollout_json(state).line() : rollout_text(state);
 }
 
-// Gives `show` the state about once a second, until it returns an exit status. With `has_bar`, a
-// terminal shows the progress between those calls.
+// Calls `show` with the state about once a second, until it returns an exit status. If `has_bar` is
+// true, a progress bar is drawn between the calls.
 int follow_rollout(const Rollout& rollout, const runner::PollOptions& options, bool has_bar,
                    const std::function<std::optional<int>(const RolloutState&)>& show) {
   std::string due_hosts;
@@ -74,7 +74,7 @@ int follow_rollout(const Rollout& rollout, const runner::PollOptions& options, b
   return ended->value_or(static_cast<int>(ExitStatus::timed_out));
 }
 
-// On a terminal the text replaces the last one, as far as there is room.
+// On a terminal, clears the screen first, and truncates the text to the terminal's height.
 std::string as_screen(std::string text) {
   const std::optional<std::size_t> rows = terminal_rows();
   if (!rows) return text;
@@ -144,7 +144,7 @@ int run_rollout_status(const Arguments& arguments) {
   if (!query->name) return list_rollouts(*client, query->json);
   std::string shown;
   const auto show = [&](const RolloutState& state) -> std::optional<int> {
-    // The estimate moves with the time, which is no news.
+    // The estimated end changes constantly, so ignore it when looking for changes.
     RolloutState still = state;
     still.estimated_end_ms = 0;
     const std::string news = shown_state(still, query->json);
@@ -157,7 +157,7 @@ int run_rollout_status(const Arguments& arguments) {
                         /*has_bar=*/false, show);
 }
 
-// Says each new finding of `conclave status` that keeps the rollout waiting.
+// Prints each new finding of `conclave status` that keeps the rollout waiting.
 void tell_findings(const RolloutState& state, std::set<std::string>& told) {
   const std::set<std::string> before = std::exchange(told, {});
   const summary::Summary item = summarize(RolloutRecord{state}, session::wall_clock_ms());
@@ -188,12 +188,12 @@ int run_rollout_wait(const Arguments& arguments) {
       return fail({Errc::refused, state.name + " has given up " + *version + " for another plan"});
     }
     version = state.plan.version;
-    // This process may be the only one that has watched a deadline to its end.
+    // No other process may have seen the deadline pass, so store the failure.
     if (std::ranges::count(state.hosts, RolloutHost::State::overdue, &RolloutHost::state) > 0) {
       static_cast<void>(rollout.count_overdue());
     }
     if (state.outcome == RolloutState::Outcome::under_way) {
-      // If nobody is at work or asking, the wait depends on these hosts alone.
+      // If no host is upgrading or waiting, name the hosts that the rollout still needs.
       const std::string due = state.running + state.waiting == 0 ? due_hosts_text(state) : "";
       if (!due.empty() && std::exchange(told, due) != due) say("waiting for " + state.name + due);
       tell_findings(state, told_findings);

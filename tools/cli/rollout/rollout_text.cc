@@ -19,7 +19,7 @@ std::string rollout_title(const std::string& name, const std::string& version) {
   return version.empty() ? name : name + " " + version;
 }
 
-// As the flags take it: "30m", "1h".
+// Formats a duration in the flags' syntax, such as "30m" or "1h".
 std::string plan_time_text(std::chrono::milliseconds time) {
   if (time.count() % 3'600'000 == 0) return std::to_string(time.count() / 3'600'000) + "h";
   if (time.count() % 60'000 == 0) return std::to_string(time.count() / 60'000) + "m";
@@ -94,7 +94,7 @@ std::string rollout_host_line(const RolloutHost& host, const RolloutPlan& plan,
   return text;
 }
 
-// Each reason has the whole phrase, because scripts look for it.
+// Repeat "nobody is admitted" on each line, because scripts search for that phrase.
 std::string obstacle_line(const RolloutState& state, const RolloutRefusal& why) {
   std::string line = "nobody is admitted: " + why.text;
   std::vector<std::string> exceptions;
@@ -108,7 +108,7 @@ std::string why_unreadable(const std::string& service) {
          "')";
 }
 
-// The services of --keep-up that may hold the rollout back unseen.
+// Returns the --keep-up services that the user may not read. They might block the rollout.
 std::vector<std::string> unreadable_services(const RolloutState& state) {
   std::vector<std::string> services;
   for (const RolloutPlan::KeepUp& kept : state.plan.keep_up) {
@@ -229,7 +229,7 @@ std::string rollout_text(const RolloutState& state) {
     }
     for (const RolloutRefusal& why : state.obstacles) {
       add(obstacle_line(state, why));
-      // A stop comes first. What else would delay a host does not matter until the stop has ended.
+      // A stop is listed first, and makes the other obstacles irrelevant.
       if (why.reason == RolloutReason::stopped) break;
     }
   }

@@ -24,8 +24,8 @@ std::optional<std::string> inherited(const std::string& name) {
   return value == nullptr ? std::nullopt : std::optional<std::string>(value);
 }
 
-// A rollout's checkpoint is in a file, and that of a semaphore or a task in the store. A pinned
-// permit has both.
+// A rollout keeps its checkpoint in a file. Semaphores and tasks keep theirs in the store. A pinned
+// permit uses both places.
 struct CheckpointOptions {
   std::string file{};
   runner::RunAccess run{};  // without guards for a rollout or a task
@@ -33,7 +33,7 @@ struct CheckpointOptions {
   Duration timeout{};
 
   std::string key() const { return semaphore::Keys(run.semaphore).checkpoint(run.id); }
-  // A transaction that the store carries out only while the command has its permit.
+  // Returns a transaction that succeeds only while the command holds its permit.
   GuardedTxn txn(Client& client) const {
     GuardedTxn guarded(client, run.guards.front());
     for (const Guard& guard : run.guards) guarded.when(guard.compare());
@@ -45,7 +45,7 @@ Result<CheckpointOptions> checkpoint_options(const Arguments& arguments) {
   CheckpointOptions options{.file = inherited(runner::kCheckpointFileVariable).value_or(""),
                             .timeout = arguments.get(kCommandTimeoutFlag)};
   if (runner::is_rollout_checkpoint(options.file)) return options;
-  // A worker clears the id, so a permit that has one was taken within the task.
+  // A task worker clears this variable. If it is set, a semaphore inside the task has set it.
   if (inherited(runner::kRunIdVariable).value_or("").empty()) {
     options.task_token = inherited(runner::kTaskTokenVariable).value_or("");
     if (!options.task_token.empty()) return options;
@@ -63,9 +63,9 @@ int fail_to_reach(const Error& error, const runner::RunAccess& run) {
                                    " is over or lost, so its checkpoint is out of reach"});
 }
 
-// An outage or a full store must not make a task's script fail, which would use an attempt. So the
-// call is repeated, unless the user has set a time limit. The worker terminates the script when it
-// loses the task.
+// An outage or a full store must not make a task's script fail, which would waste an attempt. So
+// the call is repeated, unless the user has set a time limit. The worker terminates the script when
+// it loses the task.
 template <class Call>
 auto call_for_task(const Arguments& arguments, const Call& call) {
   const auto once = [&]() -> std::invoke_result_t<Call, Client&> {

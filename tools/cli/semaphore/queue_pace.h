@@ -13,10 +13,9 @@ namespace conclave::cli {
 // Estimates the wait in a queue from how fast it has moved while it was observed.
 class QueuePace {
  public:
-  // `waiting`: those who are in the queue at `now`, by unique names that do not change.
+  // `waiting` has a unique, stable name for each waiter that is in the queue at `now`.
   void observe(Instant now, std::set<std::string> waiting);
-  // Estimates how long the last one in the queue will wait. nullopt: the queue is empty, or nobody
-  // has left it yet.
+  // Estimates the last waiter's wait. Returns nullopt if the queue is empty or has not moved.
   std::optional<std::chrono::milliseconds> last_wait() const;
 
  private:

@@ -20,7 +20,7 @@
 namespace conclave::cli {
 namespace {
 
-// As many of the text's lines as the terminal has room for.
+// Truncates the text to the terminal's height.
 std::string cut_to_terminal(const std::string& text) {
   const std::size_t rows = terminal_rows().value_or(0);
   if (rows < 3) return text;
@@ -48,9 +48,8 @@ std::set<std::string> tickets(const SemaphoreState& state) {
   return tickets;
 }
 
-// Prints the state of the semaphore again and again: on a terminal, redraws it every second; as
-// JSON or without a terminal, prints a line for each change. Returns only after an error, with the
-// exit status.
+// Follows the semaphore's state. A terminal is redrawn every second; otherwise each change prints a
+// line. Returns an exit status, and only after an error.
 int watch_semaphore(Store& store, const std::string& name, bool json) {
   const bool redraws = !json && terminal_rows().has_value();
   QueuePace pace;
@@ -83,7 +82,7 @@ int list_semaphores(Store& store, bool json) {
   if (!names) return fail(names.error());
   for (const std::string& name : *names) {
     const auto state = Semaphore::status(store, name);
-    // Its limit has been deleted.
+    // The semaphore was removed after it was listed.
     if (!state && state.error().code == Errc::not_found) continue;
     if (!state) return fail(of_store(state.error()));
     const int status =
@@ -99,7 +98,7 @@ int show_semaphore(Store& store, const std::string& name, bool json) {
   return print(json ? semaphore_json(name, *state) : semaphore_text(name, *state, {}));
 }
 
-// Changes the fields that are named. Creates the semaphore if there is none.
+// Changes the given fields of the limit. Creates the semaphore if it does not exist.
 int set_limit(Store& store, const std::string& name, const runner::LimitFields& fields) {
   const auto state = Semaphore::status(store, name);
   // refused: the stored limit cannot be read, so it is replaced as a whole.

@@ -56,7 +56,7 @@ Result<runner::LimitFields> limit_fields(const Arguments& arguments) {
   if (arguments.has(kSemaphoreFleetFlag)) fields.fleet = arguments.get(kSemaphoreFleetFlag);
   if (arguments.has(kSemaphoreFailureBudgetFlag))
     fields.failure_budget = arguments.get(kSemaphoreFailureBudgetFlag);
-  // Reports a wrong field before anything is asked of the store.
+  // Validate the fields now, before connecting to the store.
   if (const Result<SemaphoreLimit> limit = fields.applied_to({}); !limit) return limit.error();
   return fields;
 }
@@ -114,7 +114,7 @@ Result<void> take_run_flags(const Arguments& arguments, runner::SemaphoreRunOpti
   return {};
 }
 
-// The operator's action with its flag. The rows of the flags let only one of them be given.
+// Returns the requested action and its flag. The flag table makes these flags exclusive.
 std::pair<SemaphoreAction, FlagId> action_of(const Arguments& arguments) {
   if (arguments.get(kWatchFlag)) return {SemaphoreAction::watch, kWatchFlag};
   if (arguments.get(kStatusFlag)) return {SemaphoreAction::status, kStatusFlag};

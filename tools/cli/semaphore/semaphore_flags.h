@@ -27,7 +27,7 @@ struct SemaphoreFlags {
   runner::SemaphoreRunOptions options{};
   std::string value{};  // the id to release or forget, or the reason to freeze
   bool json = false;
-  bool force = false;  // of a release
+  bool force = false;  // true for --release --force
 };
 
 // Parses the command line of `conclave semaphore`. Errors: invalid_argument, naming the flag.

@@ -8,14 +8,11 @@
 
 namespace conclave::cli {
 
-// Texts about a semaphore, for people and, as JSON, for programs.
-
-// One line: "upgrades: 3 of 3 held by web-1, web-4, web-7; 2 waiting, 1 failed". `last_wait`: an
-// estimate for the last one in the queue.
+// Returns a line such as "upgrades: 3 of 3 held by web-1, web-4, web-7; 2 waiting, 1 failed".
+// `last_wait` is the estimated wait of the last waiter in the queue.
 std::string semaphore_line(const std::string& name, const SemaphoreState& state,
                            std::optional<std::chrono::milliseconds> last_wait);
-// The same without the holders' names, then the limit, and a line for each holder, waiter and
-// unfinished run.
+// Returns a summary, the limit, and a line for each holder, waiter and unfinished run.
 std::string semaphore_text(const std::string& name, const SemaphoreState& state,
                            std::optional<std::chrono::milliseconds> last_wait);
 std::string semaphore_json(const std::string& name, const SemaphoreState& state);

@@ -14,7 +14,7 @@ namespace conclave::runner {
 namespace {
 
 constexpr const char* kSemaphore = "CONCLAVE_SEMAPHORE_NAME";
-// A line "REVISION KEY" for each key that must have that create revision.
+// This variable has a line "REVISION KEY" for each key that must keep that create revision.
 constexpr const char* kPermit = "CONCLAVE_PERMIT";
 
 Result<void> check_in_flight(const Disk& disk, const PermitFiles& files) {

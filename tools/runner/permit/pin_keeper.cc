@@ -105,7 +105,7 @@ bool PinKeeper::is_superseded() const {
          (other->pin.machine.empty() ? other->info.since_ms : other->pinned_ms) > own_ms;
 }
 
-// The holder that has our id, but another permit; null: there is none.
+// Returns the holder that has our id but a different permit, or null.
 const Holder* PinKeeper::rival() const {
   const std::optional<Holder>& holder = snapshot_.holder;
   return holder && holder->pin.token != run_.holder.pin.token ? &*holder : nullptr;
@@ -172,7 +172,7 @@ void PinKeeper::update_store(machine::Clocks clocks) {
     if (goal() == Goal::keep) copy_checkpoint(clocks.now);
     return;
   }
-  // This process goes on with the run of an earlier one, which may have been of release 0.2.
+  // This process resumes an earlier process's run, which release 0.2 may have written.
   Holder holder = own;
   holder.info = process_;
   holder.info.since_ms = own.info.since_ms;
@@ -208,7 +208,7 @@ void PinKeeper::on_updated(std::int64_t revision) {
   if (is_copying_) copied_revision_ = revision;
 }
 
-// A success only deletes, so that a full store takes it.
+// Recording a success only deletes keys, so that it works while the store is full.
 void PinKeeper::record(Instant now, const RunResult& result) {
   const Holder& own = run_.holder;
   const std::optional<Run>& stored = snapshot_.run;
@@ -235,7 +235,7 @@ void PinKeeper::record(Instant now, const RunResult& result) {
   send(now, Request::result, std::move(txn));
 }
 
-// The run is over if the receipt is gone because we have deleted it. In doubt, a failure is
+// The run is over if we have deleted the receipt ourselves. If that is unclear, a failure is
 // recorded again.
 bool PinKeeper::conclude(machine::Clocks /*clocks*/) {
   if (snapshot_.receipt || !snapshot_.limit || run_.holder.key.empty()) return false;
@@ -246,7 +246,7 @@ bool PinKeeper::conclude(machine::Clocks /*clocks*/) {
   return true;
 }
 
-// It always writes the limit, so that a delayed copy of it cannot bring a released permit back.
+// Always rewrites the limit, so that a delayed duplicate cannot restore a released permit.
 void PinKeeper::reinstate(machine::Clocks clocks) {
   const Holder& own = run_.holder;
   const std::optional<KeyValue>& limit = snapshot_.limit;
@@ -258,7 +258,7 @@ void PinKeeper::reinstate(machine::Clocks clocks) {
       Put{.key = keys_.limit, .value = limit ? limit->value : run_.limit},
       Put{.key = own.key, .value = own.encode()}, Put{.key = keys_.receipt(own.id, own.pin)},
       Put{.key = keys_.run(own.id), .value = Run{.info = own.info}.encode()}, latest_pin()};
-  // Nobody knows how much of the time has passed, and a deadline must not come early.
+  // The elapsed time is unknown, and a deadline must not come early, so restart the timer.
   if (!own.timer.empty()) txn.success.emplace_back(machine::start_timer(own.timer, own.hold_for()));
   // A backup may have the permit and the checkpoint of an earlier run.
   if (snapshot_.holder && snapshot_.holder->key != own.key) {

@@ -26,7 +26,7 @@ PinnedHost::Keeper PinnedHost::keep() {
   return make_keeper(PinKeeper::Goal::keep);
 }
 
-// The result reaches the store also while the disk is full.
+// Disk errors are only warnings here, so that the result is recorded even if the disk is full.
 PinnedHost::Keeper PinnedHost::finish(const RunResult& result) {
   run_.result = result;
   for (const Result<void>& done : {read_checkpoint(), files_.save(run_.encode())}) {
@@ -57,7 +57,7 @@ Result<void> PinnedHost::save(const PinKeeper::Save& changes) {
   return files_.save_checkpoint(*changes.checkpoint);
 }
 
-// Before the command, an error of the disk prevents its start. Afterwards it is only reported.
+// A disk error keeps the command from starting. After the start, it is only a warning.
 void PinnedHost::on_disk_result(const Result<void>& done) {
   if (done || disk_error_) return;
   disk_error_ = done.error();
@@ -83,7 +83,7 @@ void PinnedHost::on_fact(const PinKeeper::Fact& event) {
 Result<bool> PinnedHost::on_ended(const Result<void>& ended) {
   if (!ended) {
     if (ended.error().code != Errc::not_held) return ended.error();
-    // The receipt goes last. Without it, a file that is left would bring the permit back.
+    // Delete the files before the receipt. Otherwise a leftover file would restore the permit.
     const Result<void> removed = files_.remove();
     return removed ? ended.error() : removed.error();
   }

@@ -15,7 +15,7 @@ namespace conclave::runner {
 // I/O only through Host. The caller must have locked the permit's token in the state directory.
 //
 // Each of resume(), keep() and finish() returns a keeper. The caller runs the keeper, and passes
-// its facts to on_fact() and its result to on_ended(). Only one thread may call at a time.
+// its events to on_fact() and its result to on_ended(). Only one thread may call at a time.
 class PinnedHost {
  public:
   using Keeper = std::shared_ptr<PinKeeper>;

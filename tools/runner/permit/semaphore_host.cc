@@ -92,7 +92,7 @@ WaitStep SemaphoreHostMachine::on_read(const Result<GetResult>& response, bool h
   const bool is_stored = picture && picture->limit && picture->limit->mod_revision != 0;
   if (refusal && !is_stored) return fail(*refusal);
   if (picture) return decide(*picture);
-  // It tries again while the store is unreachable, as every other step of the wait does.
+  // Retry while the store is unreachable, like every other step of the wait.
   const Error& error = picture.error();
   if (error.code != Errc::unavailable && error.code != Errc::timed_out) return fail(error);
   if (!has_session) return fail({Errc::session_lost, error.message, error.reason});
@@ -105,7 +105,7 @@ WaitStep SemaphoreHostMachine::decide(const semaphore::Picture& picture) {
   const semaphore::Holder* earlier = semaphore::holder_of_id(picture.holders, id());
   if (!picture.limit || (earlier != nullptr && !earlier->durable)) earlier = nullptr;
   if (options_.permit.durable) {
-    // A permit that is pinned elsewhere is refused at once, and not after its holder's lease.
+    // Refuse a permit pinned to another host now, instead of waiting for the lock on its id.
     if (const Result<void> chosen = choose_run(earlier); !chosen) return fail(chosen.error());
     if (!has_id_lock_) return Step::lock_id;
   }
@@ -124,8 +124,8 @@ WaitStep SemaphoreHostMachine::decide(const semaphore::Picture& picture) {
   return agreed ? Step::request : fail(agreed.error());
 }
 
-// Chooses the run that this host has saved, or else the one that the store has pinned to this host,
-// or else a new one. Errors: refused: the permit is pinned to another host; those of the disk.
+// Chooses the locally saved run, or else the run that the store has pinned to this host, or else a
+// new run. Errors: refused if the permit is pinned to another host; disk errors.
 Result<void> SemaphoreHostMachine::choose_run(const semaphore::Holder* earlier) {
   const PermitOptions& permit = options_.permit;
   const PermitPin stored = earlier != nullptr ? earlier->pin : PermitPin{};
@@ -190,7 +190,7 @@ Error SemaphoreHostMachine::no_limit() const {
           "there is no semaphore " + name + " yet: give it a limit with --initial-limit N"};
 }
 
-// `cause` is the error of a wait that ends during the pause.
+// `cause` is the error to return if the whole wait ends during this pause.
 WaitStep SemaphoreHostMachine::pause(Duration length, std::optional<Error> cause) {
   pause_length_ = length;
   error_ = std::move(cause);
@@ -207,8 +207,8 @@ WaitStep SemaphoreHostMachine::on_id_locked(const Result<void>& locked) {
   return locked ? Step::read : fail(locked.error());
 }
 
-// The token is locked only under the lock of the id. A process that kept it while it queued for the
-// id again would wait for another process of this host, which waits for the token.
+// Hold the token's lock only while holding the id's lock. Otherwise two local processes could
+// deadlock, each with one lock and waiting for the other.
 void SemaphoreHostMachine::unlock_token() {
   if (!locked_token_.empty()) token_lock_.unlock();
   locked_token_.clear();
@@ -277,7 +277,7 @@ EndStep SemaphoreHostMachine::on_settled(Settled settled, int signal) {
   return record();
 }
 
-// The store has nothing to learn of a pause.
+// A paused run has no result to record.
 EndStep SemaphoreHostMachine::record() {
   return result().is_pause() ? on_recorded({}) : EndStep::record;
 }
@@ -294,7 +294,7 @@ EndStep SemaphoreHostMachine::on_recorded(const Result<void>& recorded) {
     host_.warn(what() + " is released only when its lease expires: " + error.message);
     return EndStep::exit;
   }
-  // Only a release ends a durable permit, so the user is told.
+  // A durable permit never expires, so tell the user that it may still be held.
   host_.warn(is_revoked ? "lost " + what() + " before the result was recorded: " + error.message
                         : what() + " may still be held (" + error.message + "): start " +
                               name_text(id()) + " again, or free it with: " + release_line());

@@ -28,13 +28,13 @@
 namespace conclave::runner {
 namespace {
 
-// How long to try to release a permit while the store is unreachable. One that is not durable ends
-// with its lease in any case.
+// How long to retry a release while the store is unreachable. A permit that is not durable expires
+// with its lease anyway.
 constexpr std::chrono::seconds kReleaseFor(60);
-// Not for ever: whoever has started the run should learn soon that it has failed.
+// How long to retry recording a failure. The caller should learn of the failure soon.
 constexpr std::chrono::seconds kRecordFor(60);
 
-// Whether the permits that this process runs under leave no room for `asked`, whoever else leaves.
+// Whether the permits of this process's ancestors alone block `asked`, which would deadlock.
 bool is_behind_outer_permits(const SemaphoreState& state, const PermitOptions& asked) {
   std::int64_t total = 0;
   std::int64_t in_zone = 0;
@@ -82,7 +82,7 @@ class SemaphorePolicy {
  private:
   using Step = SemaphoreHostMachine::Step;
 
-  // What one attempt has acquired. Destroying it leaves a durable permit held.
+  // The locks and permit of one attempt. Destroying them leaves a durable permit held.
   struct Handles {
     std::optional<Permit> permit;  // unless it is pinned
     std::optional<Lock> id_lock;
@@ -147,7 +147,7 @@ class SemaphorePolicy {
     (options_.limit_is_initial ? named.initial_limit : named.limit) = machine_.first_limit();
     Semaphore semaphore(session, options_.name, named);
     PermitOptions asked = machine_.permit_options();
-    asked.locks_id = false;  // Step::lock_id has, because that lock must outlast a lost permit
+    asked.locks_id = false;  // Step::lock_id holds that lock, which must outlast the permit
     asked.stop = waiting.stop;
     asked.deadline = waiting.deadline;
     if (waiting.tell) {
@@ -177,7 +177,7 @@ class SemaphorePolicy {
     return next;
   }
 
-  // Says why the last wait has not succeeded in time; "" if unknown.
+  // Returns why the last wait timed out, or "" if that is unknown.
   std::string obstacle() const {
     using Obstacle = SemaphoreHostMachine::Obstacle;
     const std::string own_permit = "the permit of " + machine_.own_name();
@@ -195,7 +195,7 @@ class SemaphorePolicy {
     return state ? name_text(options_.name) + ": " + obstacle_text(*state, options_.permit) : "";
   }
 
-  // The command lives no longer than the session.
+  // Holds an unpinned permit. The command is terminated if the session is lost.
   HeldTurn keep_with_session() {
     const Permit& permit = held_->permit.value();
     const std::optional<Lock>& lock = held_->id_lock;
@@ -207,7 +207,7 @@ class SemaphorePolicy {
             .environment = environment(guards, permit.slot(), "")};
   }
 
-  // The command goes on whatever happens to the store.
+  // Holds a pinned permit. The command keeps running during an outage of the store.
   HeldTurn keep_pinned() {
     PinnedHost& pinned = held_->pinned.value();
     const semaphore::Holder own = pinned.holder();
@@ -230,13 +230,13 @@ class SemaphorePolicy {
     const RunAccess access{options_.name, options_.permit.id, std::move(guards)};
     for (auto& variable : access.variables()) all.push_back(std::move(variable));
     all.emplace_back("CONCLAVE_SLOT", std::to_string(slot));
-    // Also if it is empty, so that the command does not inherit that of an outer semaphore.
+    // Set this even if it is empty, so that the command does not inherit an outer semaphore's file.
     all.emplace_back(kCheckpointFileVariable, std::move(file));
     return all;
   }
 
-  // Holds the lock of the permit's id whenever the store can be reached, so that a host that is to
-  // take over waits for the command's end.
+  // Holds the lock on the permit's id whenever the store is reachable, so that a host that takes
+  // the permit over waits for the command to end.
   void hold_id(const std::stop_token& stop, const std::string& name,
                const std::stop_token& first_lost, const std::string& label) const {
     const auto hold = [&stop](const std::stop_token& lost) {
@@ -284,7 +284,7 @@ class SemaphorePolicy {
     machine_.on_given_up(given_up, permit.valid());
   }
 
-  // While the store is unreachable, a signal ends the attempts. `hurries`: one has come already.
+  // Retries during an outage, until a signal arrives. `hurries` is true if one already has.
   void record(bool hurries) {
     const RunResult result = machine_.result();
     Result<void> recorded;
@@ -313,7 +313,7 @@ class SemaphorePolicy {
     return recorded ? Result<void>() : recorded.error();
   }
 
-  // A full store admits nobody, so to keep the permit meanwhile holds up no other run.
+  // A full store grants no permits, so keeping ours while we retry delays no other run.
   void record_failure(const std::string& reason, bool hurries, const std::stop_token& stop) {
     Result<void> told;
     bool has_said = false;

@@ -27,7 +27,7 @@ Error cannot_use(const fs::path& path, int error) {
   return errno_error("cannot use " + path.string(), error);
 }
 
-// Locks of an open file description pass over fork, and last until its last holder has ended.
+// Open file description (OFD) locks are inherited by fork, and last until the last holder exits.
 int lock_bytes(const UniqueFd& file, int command, short type, off_t start, off_t length) {
   struct flock range {};
   range.l_type = type;
@@ -37,7 +37,7 @@ int lock_bytes(const UniqueFd& file, int command, short type, off_t start, off_t
   return ::fcntl(file.get(), command, &range) == 0 ? 0 : errno;
 }
 
-// It does not go by the environment, which differs between a shell and cron.
+// Ignores $HOME, because the environment differs between a shell and cron.
 Result<fs::path> default_state_path() {
   if (::geteuid() == 0) return fs::path("/var/lib/conclave-pinned");
   passwd user{};
@@ -111,8 +111,8 @@ Result<std::optional<std::string>> StateDirectory::read(const std::string& name)
 Result<void> StateDirectory::write(const std::string& name, std::string_view bytes) {
   const fs::path fresh = successor_path(path_of(name));
   Result<void> done = write_synced(fresh, bytes);
-  // Whatever the umask is, a command that runs under sudo leaves a file that its runner can read.
-  // The directory keeps others out.
+  // Ignore the umask, so that the runner can read a file that its command wrote under sudo. The
+  // directory's mode keeps other users out.
   const mode_t mode = has_private_files_ ? 0600 : 0644;
   if (done && ::chmod(fresh.c_str(), mode) != 0) done = cannot_use(fresh, errno);
   if (done) done = rename_over(fresh, path_of(name));

@@ -23,7 +23,7 @@ constexpr Duration kHandOverMax = std::chrono::minutes(5);
 // the length of the deadline if that is shorter.
 constexpr Duration kOverdueGrace = std::chrono::minutes(1);
 
-// A key that is absent has no value, and its revisions are 0.
+// Finds `key` in the response. An absent key gets an empty value and revisions of 0.
 KeyValue key_in(const TxnResult& response, const std::string& key) {
   for (const OpResult& result : response.results) {
     for (const KeyValue& kv : std::get<GetResult>(result).kvs) {
@@ -116,7 +116,7 @@ DrainMachine DrainMachine::keeper() const {
   return next;
 }
 
-// The driver calls this after each step.
+// The driver calls this after each step, so the invariants are checked here.
 std::vector<DrainMachine::Action> DrainMachine::take_actions() {
   if (pending_ == Request::write || pending_ == Request::inheritance) {
     CONCLAVE_CHECK(fenced_at_.has_value(),
@@ -135,7 +135,7 @@ void DrainMachine::send(Instant now, Request request, Txn txn) {
   actions_.emplace_back(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});
 }
 
-// Sends the request of the first step that is due, again if need be.
+// Sends or resends the request of the first unfinished step.
 void DrainMachine::proceed(Instant now) {
   proceed_at_ = Instant::max();
   if (!fenced_at_) {
@@ -176,7 +176,7 @@ void DrainMachine::proceed(Instant now) {
        {.success = {Get{.key = receipt_key_}, Get{.key = drain_.permit_key()}}});
 }
 
-// Empty if there is none. A machine may well have no instance, so that alone is no mistake.
+// Returns an error in --drain-service or --drain-host, or "". Having no instance is no error.
 std::string DrainMachine::mistake_in_flags() const {
   if (!precedes_command()) return "";
   for (const std::string& name : config_.scope.services) {
@@ -200,7 +200,7 @@ bool DrainMachine::has_found_anything() const {
 void DrainMachine::finish_drain(Instant now) {
   const std::vector<DrainTarget>& targets = survey_.targets();
   if (std::ranges::all_of(targets, &DrainTarget::is_spared)) return end({});
-  // A failover may make the machine a leader during the drain time.
+  // A failover may make the host a leader during the drain time.
   if (drained_at_ && now >= *drained_at_ && settled_by_) {
     settled_ = 0;
     settled_by_.reset();
@@ -244,7 +244,7 @@ void DrainMachine::read_target(Instant now, Request request, const DrainTarget& 
     if (!key.empty()) txn.success.emplace_back(Get{.key = std::move(key)});
   }
   if (drains() && !target.election.empty()) {
-    // A host that may not watch a hand-over must not cause one, or its command would start amid it.
+    // Check read permission: without it, the command could start in the middle of the hand-over.
     const std::string queue = election::Keys(target.election).queue;
     txn.success.emplace_back(Get{.key = queue, .range_end = prefix_end(queue), .count_only = true});
   }
@@ -318,7 +318,7 @@ void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
     proceed_at_ = clocks.now + backoff_.next();
     return;
   }
-  // A full store answers the read before each write.
+  // A full store still serves the read before each write, so that read does not end an outage.
   if (request != Request::target && request != Request::other_drains) {
     backoff_.reset();
     if (std::exchange(in_outage_, false)) actions_.emplace_back(Fact(machine::OutageOver{}));
@@ -341,8 +341,8 @@ void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
   proceed(clocks.now);
 }
 
-// A host may have rights to its own elections only. Its permit names those that it could read. An
-// election usually has the name of the service that it registers, which shows the others.
+// The user may be allowed to read only this host's elections. Try those that the permit names, and
+// those named after the host's services, because an election usually has its service's name.
 void DrainMachine::drop_source() {
   const std::string prefix = sources_.at(paged_source_).prefix;
   sources_.erase(sources_.begin() + static_cast<std::ptrdiff_t>(paged_source_));
@@ -365,7 +365,7 @@ void DrainMachine::drop_source() {
   }
 }
 
-// Leaves out the part that the user has no right to, if the upgrade can go on without it.
+// Handles permission_denied. Returns true if the upgrade can skip the denied part and continue.
 bool DrainMachine::bears_refusal(Request request) {
   if (request == Request::page && (paged_source_ > 0 || config_.is_optional)) {
     drop_source();
@@ -468,9 +468,9 @@ void DrainMachine::on_reading(Instant now, Request request, const TxnResult& res
   proceed_at_ = now + kDrainWatchInterval;
 }
 
-// A permit does not tell whether the other upgrade still has a process that drains new instances,
-// so its drain is inherited in any case. That upgrade may be ending its drain right now. Rewriting
-// the key from which the drain is copied makes it look for the copy; see edit().
+// Always copies the other rollout's drain, because its permit does not show whether a process still
+// drains new instances. That rollout may be ending its drain right now, so also rewrite the source
+// key, which makes that rollout look for the copy; see edit().
 void DrainMachine::inherit(Instant now, const TxnResult& response) {
   const DrainTarget& target = survey_.targets().at(inherited_);
   const KeyValue stored = key_in(response, target.key);
@@ -547,8 +547,8 @@ void DrainMachine::await(Instant now, const TxnResult& response, const rollout::
   await_again(now);
 }
 
-// A service manager restarts a service too quickly for a check to notice. But the new process has
-// a new socket, or a new lease. Workers with a socket each may take turns, so one survivor will do.
+// A restart may be too quick for a health check to notice, but the new process has a new socket or
+// lease. Workers with separate sockets may be replaced in turn, so one surviving socket is enough.
 bool DrainMachine::has_restarted(const KeyValue& instance) {
   if (instance.value.empty()) return false;
   const std::string address = session::Fields::of(instance.value).text("address");
@@ -609,14 +609,14 @@ std::string DrainMachine::drained_value(const DrainTarget& target, const KeyValu
   drain.script = drain_.script;
   drain.check = drain_.check;
   if (!is_out_by_operator(stored)) return rollout::with_drain(stored, drain);
-  // The drain goes below an operator's drain of the machine, so that it outlasts that one.
+  // Store our drain beneath an operator's drain of the host, so that ours remains afterwards.
   const registry::HostMark mark = registry::host_mark_of(stored);
   if (mark.host.empty() || takes_out_of_service({.value = mark.before})) return stored.value;
   return registry::with_host_decision({.value = rollout::with_drain({.value = mark.before}, drain)},
                                       mark.host, registry::decode_override(stored).value());
 }
 
-// Adds the compares which hold as long as no other upgrade begins under a drain that is ended.
+// Also adds compares that fail if another upgrade starts under a drain that we are removing.
 std::string DrainMachine::restored_value(const DrainTarget& target, const TxnResult& response,
                                          std::vector<Compare>& compares) const {
   KeyValue stored = key_in(response, target.key);
@@ -641,7 +641,7 @@ std::string DrainMachine::restored_value(const DrainTarget& target, const TxnRes
   return stored.value;
 }
 
-// The present target has its new value.
+// Called once the store has the current target's new value.
 void DrainMachine::note_edit() {
   const DrainTarget& target = survey_.targets().at(edited_++);
   if (!has_instance_) return;

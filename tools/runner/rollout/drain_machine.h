@@ -36,10 +36,10 @@ inline constexpr Duration kWaitWithoutDeadline = std::chrono::minutes(10);
 //
 // `put_back` waits only for the instances that were up before the drain, drained or not. They must
 // stay up for a while, because their checks need time to fail. An instance with the metadata
-// standby=true only has to be registered, because another machine may have taken over its work.
+// standby=true only has to be registered, because another host may have taken over its work.
 //
-// A drain covers the machine, whose instances may get new ids at each start. So each new instance
-// that is up on the machine makes up for one vanished instance of the same service. For the same
+// A drain covers the host, whose instances may get new ids at each start. So each new instance
+// that is up on the host makes up for one vanished instance of the same service. For the same
 // reason, a new instance inherits the drain that another rollout has on its predecessor.
 //
 // The operation fails with timed_out if an instance is not up or an election has not settled in
@@ -60,18 +60,18 @@ class DrainMachine {
   struct Config {
     std::string rollout{};
     rollout::Holder holder{};
-    std::string host{};  // the machine's name in the instances' addresses, in its canonical form
+    std::string host{};  // the host's name in the instances' addresses, in its canonical form
     Goal goal = Goal::drain;
     Duration drain_time{};
-    // True if the machine has passed a health check. `put_back` then also ends stale drains: those
+    // True if the host has passed a health check. `put_back` then also ends stale drains: those
     // that this rollout left under another id, and those of deleted or replaced rollouts.
     bool is_proven = false;
-    // If true, Goal::drain waits until election leaders on this machine hand over leadership.
+    // If true, Goal::drain waits until election leaders on this host hand over leadership.
     bool awaits_hand_over = false;
     std::string host_name{};   // the host name by which local candidates are recognized
     bool has_begun = false;    // true if an earlier process started the upgrade
     bool is_optional = false;  // if true, keys that the user may not read are skipped
-    // The machine's current network fingerprint. The permit's copy may date from before a reboot.
+    // The host's current network fingerprint. The permit's copy may date from before a reboot.
     std::string fingerprint{};
     std::function<std::vector<std::string>()> containers{};  // lists local containers; may be null
     std::string script{};                                    // the text of COMMAND
@@ -79,9 +79,9 @@ class DrainMachine {
     DrainScope scope{};
     std::vector<std::string> awaited{};    // keys of undrained instances that must come back up
     Duration stay_time{};                  // how long `put_back` must see the instances stay up
-    std::vector<std::string> own_hosts{};  // the machine's addresses; used only if `host` is empty
+    std::vector<std::string> own_hosts{};  // the host's addresses; used only if `host` is empty
     bool is_host_foreign = false;
-    ListenersAt listeners_at{};  // identifies this machine's sockets at an address; may be null
+    ListenersAt listeners_at{};  // identifies this host's sockets at an address; may be null
     bool is_in_service = false;  // true if an earlier `put_back` has ended the drain
   };
 
@@ -90,7 +90,7 @@ class DrainMachine {
     std::string text;
     bool is_warning = false;
   };
-  // Says that no earlier run has left an instance drained. It is reported before the drain begins.
+  // Reported before the drain begins, if no earlier run has left an instance drained.
   struct FoundInService {};
   using Value = void;
   using Fact = std::variant<Note, FoundInService, machine::Outage, machine::OutageOver,
@@ -115,7 +115,7 @@ class DrainMachine {
 
   // Lists the instances that were drained or put back, as in "web/web-3, api/api-3".
   std::string instances() const;
-  // Returns whether the machine has any instance to drain, or any leadership to hand over.
+  // Returns whether the host has any instance to drain, or any leadership to hand over.
   bool has_found_anything() const;
   std::vector<std::string> instances_to_await() const { return survey_.instances_to_await(); }
   // After `put_back`, returns the override keys of the drained instances that are up again.

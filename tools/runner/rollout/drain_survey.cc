@@ -20,7 +20,7 @@ DrainTarget target_of(const std::string& service, const std::string& id) {
   return {.key = registry::override_key(service, id), .instance = {.service = service, .id = id}};
 }
 
-// Empty unless the instance may be a follower; see leader_key_for().
+// Returns SERVICE for an instance of SERVICE-replica, and otherwise "". See leader_key_for().
 std::string elected_service_of(const registry::EntryName& instance) {
   const std::string& service = instance.service;
   if (!service.ends_with(kReplicaSuffix)) return "";
@@ -120,7 +120,7 @@ void DrainSurvey::note_substitute(const registry::EntryName& name, const KeyValu
   if (registry::gets_requests(*instance, {}) || may_stand_by(*instance)) substitutes_.insert(key);
 }
 
-// A service that a rollout has drained here already has nothing to lose.
+// Whether the target stays in service. A service already drained on this host is not spared.
 bool DrainSurvey::spares(const DrainTarget& target) const {
   const std::string& service = target.instance.service;
   if (!target.election.empty() || own_drains_.contains(target.key)) return false;
@@ -133,8 +133,8 @@ bool DrainSurvey::spares(const DrainTarget& target) const {
          std::ranges::count(other_drains_, service, &OtherDrain::service) == 0;
 }
 
-// What a failed run has awaited still counts, until its service has as many instances up again.
-// Otherwise a second bad version would pass on the host that the first one has broken.
+// Instances that a failed run waited for stay in the list until their service has as many up again.
+// Otherwise a second bad version would pass on the host that the first version broke.
 std::vector<std::string> DrainSurvey::instances_to_await() const {
   std::vector<std::string> up;
   for (const DrainTarget& target : targets_) {
@@ -167,7 +167,7 @@ void DrainSurvey::take_instance(const registry::EntryName& name, const KeyValue&
   if (scope_.covers(name.service) && std::ranges::count(led_services_, name.service) == 0) {
     led_services_.push_back(name.service);
   }
-  // The override is there before the leader becomes a follower, so that it gets no request as one.
+  // Drain the leader's future replica entry now, so that it gets no requests after the hand-over.
   add(target_of(name.service + std::string(kReplicaSuffix),
                 registry::decode_instance(name, kv).value().address));
 }
@@ -213,8 +213,8 @@ void DrainSurvey::add_namesakes() {
 // Marks the instances that need not be up after the upgrade. An instance that is not up now, such
 // as a standby, is one of them, unless an earlier process has drained it while it was up.
 //
-// An instance that an earlier process has not drained is newer than that drain, if the upgrade has
-// begun. Otherwise it has to outlast the upgrade, unless it replaces a drained one that is not up.
+// If the upgrade has begun, an instance without a drain is new, and need not be up. Otherwise it
+// must be up afterwards, unless it replaces a drained instance that is down.
 void DrainSurvey::mark_newcomers(bool has_begun) {
   std::map<std::string, int> vacancies;  // by service
   std::set<std::string> services_with_loss;
@@ -249,8 +249,8 @@ void DrainSurvey::end_first_pass(bool has_begun) {
   is_late_ = true;
 }
 
-// Machines behind different routers may have the same address. So the address of a drain decides
-// alone only if the drain or this machine has no fingerprint.
+// Hosts behind different routers may have the same address. So the address of a drain decides
+// alone only if the drain or this host has no fingerprint.
 bool DrainSurvey::is_drain_of_host(const rollout::Drain& drain, const DrainTarget& target) const {
   if (std::ranges::count(targets_, target.key, &DrainTarget::key) > 0) return true;
   if (own_drains_.contains(target.key)) return true;
@@ -284,9 +284,9 @@ void DrainSurvey::take_drains(DrainTarget target, const KeyValue& kv) {
   }
 }
 
-// A drain stays on an id that has gone, even after the machine's repair. Such a drain is outdated
-// if it covers none of the instances of its service that this run has drained. Those were in
-// service, and their successors have to return to service too.
+// A drain remains on a vanished instance even after the host is repaired. That drain is stale if it
+// covers none of the service's instances that this run has drained. Those instances were in
+// service, so their successors must return to service too.
 bool DrainSurvey::is_outdated(const OtherDrain& other) const {
   const auto is_other = [&other](const rollout::Drain& drain) {
     return drain.is_same_run(other.drain);

@@ -24,7 +24,7 @@ struct DrainTarget {
   bool is_optional = false;
   bool is_denied = false;  // true if the user may not drain this target
   bool is_late = false;    // true if the upgrade need not wait for this target
-  std::vector<rollout::Drain> earlier_drains{};  // other runs' drains of this machine
+  std::vector<rollout::Drain> earlier_drains{};  // other runs' drains of this host
   // True if this instance has no drain to end. It is listed only because it may replace an instance
   // that has vanished.
   bool is_undrained = false;
@@ -35,10 +35,10 @@ struct DrainTarget {
   std::string text() const;  // returns "web/web-3" or "the candidate of db"
 };
 
-// Which of a machine's instances and candidates a drain takes out of service.
+// Which of a host's instances and candidates a drain takes out of service.
 struct DrainScope {
   std::vector<std::string> services{};  // the services to drain (--drain-service); empty means all
-  // If true, a service stays undrained when no other machine serves it or stands by for it. A drain
+  // If true, a service stays undrained when no other host serves it or stands by for it. A drain
   // would then only prolong the service's outage.
   bool spares_last = false;
   bool is_off = false;
@@ -46,7 +46,7 @@ struct DrainScope {
   bool covers(const std::string& service) const;
 };
 
-// Another rollout's drain of an instance on this machine.
+// Another rollout's drain of an instance on this host.
 struct OtherDrain {
   std::string service{};
   std::string key{};  // the key in which the drain is stored
@@ -57,21 +57,21 @@ struct OtherDrain {
 class DrainSurvey {
  public:
   enum class Wanted : std::uint8_t {
-    in_service,  // the machine's instances and candidates, and each leader's future replica entry
+    in_service,  // the host's instances and candidates, and each leader's future replica entry
     own_drains,  // the targets that this run has drained
-    all_drains,  // the targets that any run has drained on the machine, and its other instances
+    all_drains,  // the targets that any run has drained on the host, and its other instances
   };
 
   DrainSurvey(rollout::Drain drain, rollout::LocatedHost machine, Wanted wanted,
               DrainScope scope = {}, std::vector<std::string> awaited = {});
 
   // These return whether the registry entry belongs to an ordinary instance, or to a leader, on
-  // this machine. They are separate because a leader's entry moves with the leadership.
+  // this host. They are separate because a leader's entry moves with the leadership.
   bool is_own_instance(const registry::EntryName& name, const KeyValue& kv) const;
   bool is_own_leader(const registry::EntryName& name, const KeyValue& kv) const;
 
   // Call this with own_containers() before each batch of keys, because an upgrade may replace the
-  // machine's containers.
+  // host's containers.
   void add_containers(const std::vector<std::string>& names);
   // Processes a key from a read or a watch. It may append targets, but never removes any.
   void take(const KeyValue& kv);
@@ -91,10 +91,10 @@ class DrainSurvey {
   // Returns other rollouts' drains that a new `target` may have to inherit, because the target may
   // replace an instance that they drained. The result has one drain per run of another rollout.
   std::vector<OtherDrain> drains_to_inherit(const DrainTarget& target) const;
-  // Returns the services whose election this machine was seen to lead. Their leader entries are not
+  // Returns the services whose election this host was seen to lead. Their leader entries are not
   // drained, because that would also hide the next leader.
   const std::vector<std::string>& led_services() const { return led_services_; }
-  // Returns the services in whose election this machine seems to have a candidate, drained or not.
+  // Returns the services in whose election this host seems to have a candidate, drained or not.
   const std::set<std::string>& elected_services() const { return elected_services_; }
 
  private:
@@ -117,7 +117,7 @@ class DrainSurvey {
   bool is_late_ = false;
   std::set<std::string> names_{};
   std::set<std::string> hosts_{};
-  // The override keys of the instances on other machines that serve or stand by.
+  // The override keys of the instances on other hosts that serve or stand by.
   std::set<std::string> substitutes_{};
   std::map<std::string, DrainTarget> own_drains_{};  // this run's drained targets, by their key
   std::vector<DrainTarget> targets_{};
@@ -127,8 +127,8 @@ class DrainSurvey {
   std::set<std::string> idle_keys_{};  // the keys of the targets that were down in the first pass
   std::vector<std::string> led_services_{};
   std::set<std::string> elected_services_{};
-  // The candidates that match this machine only by host name. Such a candidate is drained only if
-  // no candidate of the same election has this machine's address as its VALUE.
+  // The candidates that match this host only by host name. Such a candidate is drained only if
+  // no candidate of the same election has this host's address as its VALUE.
   std::vector<DrainTarget> namesakes_{};
   std::set<std::string> elections_by_address_{};
 };

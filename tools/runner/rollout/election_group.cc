@@ -12,15 +12,15 @@
 namespace conclave::runner {
 namespace {
 
-// By the key of their drain.
+// An election's candidates, indexed by the key that stores each one's drain.
 using GroupEntries = std::map<std::string, const election::Entry*>;
 
 bool is_dependable(const election::Entry& entry, const election::History& history) {
   using election::Reason;
   const bool is_fit = entry.reason == Reason::none || entry.reason == Reason::never_leads ||
                       entry.reason == Reason::paused;
-  // In a pause, no hook refills a server that has restarted without its data. A priority that has
-  // fallen looks the same, and waiting is the safe choice.
+  // In a paused election, no hook restores a server that restarted without its data. A lowered
+  // priority looks the same as lost data, so waiting is the safe choice.
   const bool may_lack_data =
       entry.has_fallen_position() || (entry.position && entry.reading.is_missing);
   if (history.pause && may_lack_data) return false;

@@ -51,7 +51,7 @@ class GroupSurveyor {
     // Most hosts that do not drain have no group, and need nothing more.
     if (read && (drains() || !survey_.groups.empty())) read = read_groups(/*with_health=*/true);
     if (!read) return read.error();
-    // Without the right to read a rollout, its drain may as well be that of a running upgrade.
+    // Ignore the drains of unreadable rollouts, because their upgrades may still be running.
     std::set<std::string> unread;
     const auto is_unread = [&](const rollout::Drain& drain) {
       if (!contains(read_rollouts_, drain.rollout)) unread.insert(drain.rollout);
@@ -106,7 +106,7 @@ class GroupSurveyor {
     return read ? read_elections() : read;
   }
 
-  // The names of the items below a recipe's root that the user's roles name.
+  // Returns the names of the rollouts or elections below `root` that the user may read.
   Result<std::vector<std::string>> granted_names(const std::string& root) {
     const inspect::KeyRanges below{inspect::KeyRange::of_prefix(root)};
     const auto grants = inspect::read_grants(client_, below, {.stop = stop_});
@@ -185,8 +185,8 @@ class GroupSurveyor {
         });
     if (!read) return read;
     LocatedHost machine = whole_host_;
-    // A --drain-host that is not among the machine's addresses may stand for a part of it, such as
-    // a container. The drain then moves no other candidate, so no other one counts here.
+    // A --drain-host that is not a local address may name a part of the host, such as a container.
+    // The drain then affects no other local candidate, so ignore those candidates.
     if (drains() && !host_.drains_own_hosts && !contains(own_hosts_, machine.hosts.at(0))) {
       machine.fingerprint.clear();
     }
@@ -205,8 +205,8 @@ class GroupSurveyor {
     return {};
   }
 
-  // Notes the name in a candidate's VALUE if it resolves to one of the machine's addresses. A site
-  // may have many candidates, so only the names of those with this host name are looked up.
+  // Notes the name in a candidate's VALUE if it resolves to one of the machine's addresses. To
+  // limit DNS lookups, only candidates that have this host's name are checked.
   void learn_name_of(const election::Entry& entry) {
     if (entry.process.host != host_.host_name) return;
     const rollout::Location location = location_of(entry, /*is_shared=*/false);
@@ -238,7 +238,7 @@ class GroupSurveyor {
   // machine has all its addresses, also if the host drains only one of them, or nothing.
   LocatedHost whole_host_{};
   std::vector<std::string> read_rollouts_{host_.rollout};
-  std::map<std::string, KeyValue> plans_{};  // by rollout, as far as they were needed
+  std::map<std::string, KeyValue> plans_{};  // the plans read so far, by rollout name
   rollout::GroupSurvey survey_{};
 };
 

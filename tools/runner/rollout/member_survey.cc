@@ -26,7 +26,7 @@ namespace {
 constexpr std::uint64_t kHealthyMemberLag = 5000;
 constexpr std::chrono::milliseconds kFingerprintTimeout(1000);
 
-// Whether a connection to `host` stays on the machine that opens it.
+// Whether `host` is a loopback or wildcard address.
 bool leads_to_asker(const std::string& host) {
   return host.starts_with("127.") || host == "::1" || host == "localhost" || host == "0.0.0.0" ||
          host == "::";
@@ -84,9 +84,9 @@ class MemberSurveyor {
  private:
   using Match = rollout::Match;
 
-  // The addresses settle it if they name exactly one member. A cluster on loopback addresses is on
-  // one machine anyway. Otherwise the members are asked, but only by a machine that seems to run
-  // one, because a dead member would delay the admission of every host of the fleet.
+  // Marks the members that run on this host. Addresses decide if exactly one member matches, or if
+  // all are loopback. Otherwise the members are queried, but only if this host seems to run a
+  // member, because a dead member would delay every host's admission.
   void find_own_members() {
     std::vector<Match> matches;
     bool is_on_loopback = true;
@@ -122,7 +122,7 @@ class MemberSurveyor {
     return false;
   }
 
-  // Returns the members' client URLs, each with this machine's addresses in place of its host.
+  // Returns the members' client URLs, each with this host's addresses in place of its host.
   std::vector<std::string> local_endpoints() const {
     std::vector<std::string> hosts = own_addresses();
     hosts.emplace_back("127.0.0.1");
@@ -140,9 +140,9 @@ class MemberSurveyor {
     return {endpoints.begin(), endpoints.end()};
   }
 
-  // A member is on this machine if its fingerprint says so. Failing that, it is if no other member
-  // answers at the machine's own addresses. That finds etcd, and a container with published ports.
-  // The advertised addresses come last, for certificates that name no local address.
+  // Returns the members whose fingerprint is this host's. If there is none, returns the only member
+  // that responds at a local address; that finds etcd, and containers with published ports. The
+  // advertised addresses are tried last, for certificates that name no local address.
   std::vector<std::uint64_t> ask_members() {
     const auto ask = [this](const std::vector<std::string>& endpoints) {
       return inspect::read_fingerprints(client_, list_.header().cluster_id(), endpoints,
@@ -187,13 +187,13 @@ class MemberSurveyor {
       if (state == cluster.members.end()) continue;
       rollout::Group::Member& member = group_.members[i];
       const bool is_silent = state->role == inspect::MemberState::Role::unreachable;
-      // Behind some routers, a machine cannot reach its own outside address.
+      // Behind some routers, a host cannot reach its own outside address.
       if (is_silent && member.is_own && is_forwarded_) continue;
       member.is_down = is_silent || !state->knows_leader;
       member.is_healthy =
           !member.is_down && state->errors.empty() && state->lag <= kHealthyMemberLag;
     }
-    // The store has just answered, so it has a majority. This host cannot see all of that.
+    // The store has just responded, so it has a quorum. This host merely cannot reach all members.
     if (std::ranges::count(group_.members, false, &rollout::Group::Member::is_down) <
         group_.needed) {
       for (rollout::Group::Member& member : group_.members) member.is_down = false;
@@ -206,7 +206,7 @@ class MemberSurveyor {
   const etcdserverpb::MemberListResponse list_;
   rollout::Group group_{};
   std::vector<std::uint64_t> ids_{};  // of group_.members
-  bool is_forwarded_ = false;         // No member advertises an address of this machine.
+  bool is_forwarded_ = false;         // No member advertises an address of this host.
   bool may_run_member_ = false;       // The members were asked, and none has been found here.
 };
 

@@ -8,7 +8,7 @@
 namespace conclave::runner {
 
 // Adds the cluster to `survey.groups` if a voting member runs on `machine`, which must be the local
-// machine. It blocks, and fails if a read fails.
+// host. It blocks, and fails if a read fails.
 Result<void> survey_members(Client& client, const rollout::LocatedHost& machine, bool with_health,
                             const std::stop_token& stop, rollout::GroupSurvey& survey);
 

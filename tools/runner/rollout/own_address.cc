@@ -61,7 +61,7 @@ void add_addresses_of_process(const std::string& pid, std::vector<std::string>& 
 
 }  // namespace
 
-// Several machines may have the same address on their loopback interfaces, so those come last.
+// Several hosts may have the same address on their loopback interfaces, so those come last.
 std::vector<std::string> own_addresses() {
   const Result<std::vector<InterfaceAddress>> interfaces = interface_addresses();
   if (!interfaces) return {};
@@ -120,7 +120,7 @@ std::vector<std::string> own_containers() {
   return names;
 }
 
-// A daemon that a past upgrade has left behind has the variable too, but no `conclave` above it.
+// A daemon left by a past upgrade also has the variable, but has no `conclave` ancestor.
 std::set<std::string> enclosing_rollouts(const std::string& key_namespace) {
   std::set<std::string> names;
   std::set<std::string> inherited;

@@ -35,8 +35,8 @@ rollout::LocalFacts local_facts_of(const RolloutHostOptions& host) {
   return facts;
 }
 
-// `kvs` are the machine's instances and all overrides, sorted. An override written together
-// with one of the machine's `drains` is taken for the machine's, since its instance may be gone.
+// `kvs` are the host's instances and all overrides, sorted. An override with the revision of one
+// of `drains` also counts as the host's, since its instance may be gone.
 std::vector<conclave::Compare> compares_of_host(const std::vector<KeyValue>& kvs,
                                                 const std::vector<rollout::Drain>& drains) {
   std::vector<conclave::Compare> compares;
@@ -74,10 +74,10 @@ Result<void> RegistrySurveyor::scan(Store& store, const RolloutHostOptions& host
   if (!facts.machine.fingerprint.empty()) facts.containers = next.containers;
   facts.resolve = [this](const std::string& name) { return look_up(name); };
   rollout::NameFinder finder(std::move(facts));
-  // A host that does not drain only names its services in its permit. That is worth one request.
+  // A host that does not drain needs its services only for its permit, so it reads one page.
   const bool drains = !host.request.drain_host.empty();
   int pages = 0;
-  std::vector<KeyValue> kvs;  // The overrides, and then the machine's instances too.
+  std::vector<KeyValue> kvs;  // The overrides, and then the host's instances too.
   Result<void> read = session::read_in_pages(
       store, registry::registry_prefix(), kRegistryPageKeys, [&](GetResult& page) {
         for (const KeyValue& kv : page.kvs) finder.take(kv);
@@ -86,8 +86,8 @@ Result<void> RegistrySurveyor::scan(Store& store, const RolloutHostOptions& host
         if (++pages == 1 && !page.more) next.whole = std::move(page.kvs);
         return drains;
       });
-  // If the user may not read the registry, the survey goes on. The drain meets the same refusal
-  // later, and tells the user which right is missing.
+  // If the user may not read the registry, the survey goes on. The drain meets the same error
+  // later, and names the missing permission.
   if (!read && read.error().code != Errc::permission_denied) return read;
   next.names = std::move(finder).finish();
   std::ranges::copy(next.names.instances, std::back_inserter(kvs));
@@ -103,7 +103,7 @@ Result<void> RegistrySurveyor::scan(Store& store, const RolloutHostOptions& host
   return {};
 }
 
-// Reads the service until it is clear that it can spare the machine. The machine's instances that
+// Reads the service until it is clear that it can spare the host. The host's instances that
 // lie beyond that point are taken from the scan.
 Result<void> RegistrySurveyor::read_service(Store& store, const std::string& name,
                                             rollout::GroupSurvey& survey) {
@@ -126,7 +126,7 @@ Result<void> RegistrySurveyor::read_service(Store& store, const std::string& nam
   return read;
 }
 
-// A small registry costs no more to read again.
+// Whether a poll may reuse the last scan. A small registry is simply read again.
 bool RegistrySurveyor::is_scan_enough_for_poll(Store& store) const {
   if (!scan_ || (scan_->whole && std::ssize(*scan_->whole) <= kServicePageKeys)) return false;
   const std::vector<conclave::Compare>& all = scan_->unchanged;
@@ -142,7 +142,7 @@ bool RegistrySurveyor::is_scan_enough_for_poll(Store& store) const {
 
 Result<void> RegistrySurveyor::survey(Store& store, const RolloutHostOptions& host, bool is_poll,
                                       rollout::GroupSurvey& survey) {
-  // A reboot may wait for days, in which another plan may leave the machine drained.
+  // A reboot may wait for days, in which another plan may leave the host drained.
   const bool lasts = scan_ && !scan_->whole && scan_->own_drains.empty() && !host.reboots;
   // A host that loses races against a busy plan must not scan at each attempt.
   const bool is_recent = scan_ && !scan_->whole && BootClock::now() < scan_->ended_at + kRecentScan;

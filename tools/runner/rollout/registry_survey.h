@@ -19,8 +19,8 @@ namespace conclave::runner {
 // Hosts get their permits one at a time, so admitting a host must not read a large registry. A host
 // therefore scans the registry once while it waits, and rescans if its ports or containers change.
 // On admission it reads only the first keys of its own services. It reads the whole registry only
-// if that fits into one page, under --reboot, or if a drain was left on the machine. A host that
-// was refused a permit polls, and rescans only if one of its machine's keys has changed.
+// if that fits into one page, under --reboot, or if a drain was left on the host. A host that
+// was refused a permit polls, and rescans only if one of its host's keys has changed.
 class RegistrySurveyor {
  public:
   // Scans the registry, unless the last scan is still valid. Fails if a read fails. Fails with
@@ -39,7 +39,7 @@ class RegistrySurveyor {
     std::vector<rollout::Drain> own_drains{};
     std::optional<std::vector<KeyValue>> whole{};  // the whole registry, if it fits into one page
     Instant ended_at{};
-    // These comparisons succeed as long as none of the machine's registry keys has changed.
+    // These comparisons succeed as long as none of the host's registry keys has changed.
     std::vector<conclave::Compare> unchanged{};
   };
 

@@ -51,8 +51,8 @@ std::string without_domain(const std::string& host_name) {
 
 }  // namespace
 
-// Machines that were cloned with their /etc/machine-id may share a state directory. So without
-// --id, only a name that has gained or lost its domain surely is the same host's.
+// Hosts cloned with their /etc/machine-id may share a state directory. So without --id, a saved run
+// is adopted only if its host name differs from ours by no more than the domain.
 std::string RolloutHostMachine::keep_former_name(Disk& disk, RolloutHostOptions& options) {
   RolloutRequest& request = options.request;
   const auto own = RolloutRun::files(disk, options.rollout, request.id).load<RolloutRun>();
@@ -159,16 +159,16 @@ bool RolloutHostMachine::needs_survey() const {
   return will_reboot() && run_.version.empty() && !has_asked_;
 }
 
-// If this process has asked for the permit, the admission has already considered other plans.
-// A resumed run that only waits looks as if its command were running. So that two such runs do not
-// wait for each other, only the one whose command began first waits.
+// If this process requested the permit, the admission has already considered other plans. A resumed
+// run that is only waiting looks as if its command were running. To avoid a deadlock between two
+// such runs, only the run whose command began first waits.
 bool RolloutHostMachine::must_await(const RolloutRun& other, bool runs_command) const {
   if (run_.phase != RunPhase::working || needs_survey()) return false;
   if (runs_command && will_reboot()) return true;
   if (has_asked_) return false;
   const bool takes_turns =
       run_.needs_reboot || run_.reboots_if_needed || other.needs_reboot || other.reboots_if_needed;
-  // Any order will do for runs of earlier boots, if both processes find the same.
+  // Runs from earlier boots may be ordered arbitrarily, as long as both processes agree.
   const auto start_of = [this](const RolloutRun& run) {
     return std::tuple(run.boot.id == boot_id_, run.boot.id, run.boot.uptime_ms, run.permit);
   };
@@ -180,7 +180,7 @@ HostStep RolloutHostMachine::on_blocked() {
   return exit(Outcome{.status = options_.timeout_status});
 }
 
-// Why this machine's other plans would keep a standing plan from admitting it. Empty: no reason.
+// Returns why the host's other rollouts would block a standing plan's admission, or "".
 std::string RolloutHostMachine::standing_obstacle(const rollout::GroupSurvey& survey) const {
   rollout::Snapshot standing;
   standing.plan.emplace().terms.ignore_groups = true;
@@ -189,7 +189,7 @@ std::string RolloutHostMachine::standing_obstacle(const rollout::GroupSurvey& su
   return refusal ? refusal->text : "";
 }
 
-// This run keeps its permit meanwhile, so two standing plans would wait for each other.
+// Ignores other standing plans: this run waits with its permit held, so they could deadlock.
 std::string RolloutHostMachine::reboot_obstacle(rollout::GroupSurvey survey) const {
   std::erase_if(survey.own_runs, [](const auto& other) { return other.permit.version.empty(); });
   return standing_obstacle(survey);
@@ -218,14 +218,14 @@ HostStep RolloutHostMachine::acquire() {
   return Step::ask_condition;
 }
 
-// A host that declines still asks the store, because it may be done, or owe a recheck.
+// Even if --only-if fails, ask the store, because the host may be done or need a recheck.
 HostStep RolloutHostMachine::on_condition(const std::string& failure, int signal) {
   if (signal == 0 && !failure.empty()) declined_ = "not now (--only-if: " + failure + ")";
   if (condition_ == Condition::before_queue) {
     options_.request.rechecks_only = !failure.empty();
     return signal != 0 ? exit(Outcome{.signal = signal}) : Step::acquire;
   }
-  // The condition has taken time, in which the rollout may have been stopped.
+  // The rollout may have been stopped while --only-if ran, so confirm the permit again.
   if (signal == 0 && failure.empty()) return Step::confirm;
   outcome_.emplace(Outcome{.status = kNotNowStatus, .signal = signal});
   ports_.tell(declined_);
@@ -284,8 +284,8 @@ HostStep RolloutHostMachine::on_rechecked(std::string failure, int signal) {
   return Step::acquire;
 }
 
-// This is no error. systemd would restart the line at once, and keep the host's lock from the line
-// that brings about the next reboot.
+// Only warns. After an error, systemd would restart this command at once, and its lock would block
+// the command that performs the next reboot.
 HostStep RolloutHostMachine::keep_left_drain(const std::string& why) {
   ports_.warn(options_.request.id + " stays drained: " + why);
   return outcome_ ? Step::exit : acquire();
@@ -313,7 +313,7 @@ HostStep RolloutHostMachine::begin(const RolloutPermit& given, int signal) {
   return signal != 0 ? postpone("interrupted before it began") : work();
 }
 
-// Empty if the command may start. A command that goes on from its checkpoint always may.
+// Returns why the command must not start, or "". Resuming from a checkpoint is always allowed.
 std::string RolloutHostMachine::why_not_to_begin(bool has_checkpoint) const {
   if (run_.starts > 0 && has_checkpoint) return "";
   const bool is_withdrawn = plan_.aborted || plan_.round != permit().holder.round;
@@ -329,8 +329,8 @@ std::string RolloutHostMachine::why_not_to_begin(bool has_checkpoint) const {
   return is_open ? "" : "the window closed before it began";
 }
 
-// Neither the drain nor the command starts before the disk has the run, so that a crash cannot hide
-// them. After a reboot the host drains again, in case the store has lost the overrides.
+// Saves the run to disk before the drain or the command starts, so that a crash cannot hide them.
+// After a reboot the host drains again, in case the store has lost the overrides.
 HostStep RolloutHostMachine::work() {
   const bool runs_command = run_.phase == RunPhase::working;
   const bool is_new = runs_command && run_.starts == 0;
@@ -353,7 +353,7 @@ HostStep RolloutHostMachine::work() {
   const bool reboots = run_.phase == RunPhase::rebooting && run_.reboots_if_needed &&
                        run_.result.kind == RolloutResult::Kind::success;
   // A container or a soft reboot may keep the boot id. So this second try is the last, and the run
-  // fails unless a new boot follows. The disk learns that first, because a shutdown may be abrupt.
+  // fails unless a new boot follows. Save that first, because a shutdown may be abrupt.
   if (reboots) {
     run_.result = {RolloutResult::Kind::broken, kSameBootReason};
     run_.boot = boot();
@@ -389,7 +389,7 @@ HostStep RolloutHostMachine::on_drained(const Result<void>& drained, int signal,
     if (is_new) run_.awaited = drainer_->instances_to_await();
     if (run_.phase != RunPhase::working) return work();
     tell_of_drain();
-    // The drain has taken time, in which the version may have been withdrawn or stopped.
+    // The version may have been withdrawn or stopped during the drain, so confirm the permit.
     is_permit_confirmed_ = false;
     return Step::confirm;
   }
@@ -498,7 +498,7 @@ HostStep RolloutHostMachine::on_requeue(const Result<void>& done, int signal, bo
     run_.awaited.clear();
     const std::string instances = drainer_->instances();
     if (!instances.empty()) ports_.tell("back in service: " + instances);
-    // A version can die of its first requests, so the permit is kept while it gets some.
+    // A new version may crash on its first requests, so keep the permit while it serves some.
     if (is_first && signal == 0 && !lost && options_.stay_time.count() != 0) {
       run_.awaited = drainer_->returned_instances();
     }
@@ -562,7 +562,7 @@ HostStep RolloutHostMachine::postpone(std::string why) {
   return record();
 }
 
-// A result that the store has had is recorded again, in case the store was restored from a backup.
+// Even a recorded result is recorded again, in case the store was restored from a backup.
 HostStep RolloutHostMachine::record() {
   if (run_.phase == RunPhase::ending) save_or_warn();
   return run_.may_undo_drain && !has_tried_undo_ ? Step::undo_drain : Step::record;
@@ -582,7 +582,7 @@ HostStep RolloutHostMachine::on_recorded(const Result<void>& recorded, int signa
   if (is_new && !is_over) {
     ports_.warn("the store may not have the result; the next run of this line tells it");
   }
-  // The failure of the run itself says more than a failure to record it.
+  // If the run has failed, report that instead of an error in recording the result.
   const bool has_failed = outcome_ && (!outcome_->has_value() || outcome().value().status != 0 ||
                                        outcome().value().signal != 0);
   if (!has_failed && signal != 0) return exit(Outcome{.signal = signal});
@@ -603,7 +603,7 @@ HostStep RolloutHostMachine::on_recorded(const Result<void>& recorded, int signa
   if (result.kind == RolloutResult::Kind::broken) {
     return exit(Error{Errc::refused, options_.request.id + " has failed: " + result.reason});
   }
-  // In a standing plan, to ask again would be a second reboot for one request.
+  // Under a standing plan, requesting another permit would reboot the host a second time.
   const bool has_served = run_.version.empty() && is_success;
   return is_new && has_served ? exit(Outcome{}) : acquire();
 }
@@ -618,7 +618,7 @@ void RolloutHostMachine::note_recorded(bool is_held) {
   }
   const bool has_failed = run_.result.kind == RolloutResult::Kind::failure ||
                           run_.result.kind == RolloutResult::Kind::broken;
-  // An error has said so already.
+  // Skip this warning if the outcome is an error, whose message already says so.
   if (has_failed && run_.is_drained && !has_spared_all_ && (!outcome_ || *outcome_)) {
     ports_.warn(options_.request.id +
                 " has failed, and stays drained until it succeeds after a retry" +
@@ -646,12 +646,12 @@ std::shared_ptr<rollout::RolloutKeeper> RolloutHostMachine::keeper(
   return keeper_;
 }
 
-// After a reboot no request is under way that the instances would have to finish.
+// The drain time is needed only before the command. After a reboot, no request is in flight.
 std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goal) {
   const bool waits = goal == DrainMachine::Goal::drain && run_.phase == RunPhase::working;
   DrainScope scope = options_.drain_scope;
   scope.is_off = drain_host().empty();
-  // Only a drain that was asked for by a flag needs the right to read the registry.
+  // Only a drain that was asked for by a flag needs permission to read the registry.
   const bool is_optional =
       scope.is_off || scope.spares_last || (options_.drains_own_hosts && run_.starts > 0);
   drainer_ = std::make_shared<DrainMachine>(
@@ -685,15 +685,15 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drain_keeper() {
   return drainer_;
 }
 
-// A deadline counts as the failure by itself, and then the host may as well go on trying. An
-// operator's retry gives the permit the plan's present deadline.
+// If the plan has a deadline, missing it is the failure, so the check needs no timeout. After an
+// operator's retry, the permit has the plan's current deadline.
 Instant RolloutHostMachine::check_deadline() const {
   const bool has_deadline =
       run_.is_retry ? plan_.terms.deadline.count() != 0 : permit().holder.deadline_ms != 0;
   return has_deadline ? Instant::max() : ports_.executor.now() + kWaitWithoutDeadline;
 }
 
-// The permit remembers the host, so a line without --drain-host still puts the instances back.
+// Prefer the permit's address, so that a run without --drain-host still ends the drain.
 std::string RolloutHostMachine::drain_host() const {
   const std::string admitted = permit().holder.drain_host;
   return registry::canonical_host(admitted.empty() ? options_.request.drain_host : admitted);
@@ -718,7 +718,7 @@ Result<bool> RolloutHostMachine::has_checkpoint() const {
   return files_.checkpoint().transform([](const auto& text) { return !text.value_or("").empty(); });
 }
 
-// A result has to reach the store also while the disk is full.
+// A failed save is only a warning, so that the result reaches the store even on a full disk.
 void RolloutHostMachine::save_or_warn() {
   if (const Result<void> saved = files_.save(run_.encode()); !saved) {
     ports_.warn(saved.error().message);

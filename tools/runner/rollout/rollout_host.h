@@ -108,7 +108,7 @@ class RolloutHostMachine {
   void on_drain_event(const DrainMachine::Fact& event);
   Step on_drained(const Result<void>& drained, int signal, bool lost);
   // `outcome` is the exit status that follows from the command's end alone. `lost` is true if the
-  // keeper has found that the permit was revoked. The command has written the rest.
+  // keeper has found that the permit was revoked. `output` and `warnings` are from COMMAND.
   Step on_command_end(const CommandEnd& end, const Outcome& outcome, bool lost,
                       std::string_view output = {}, const std::vector<std::string>& warnings = {});
   Step on_settled(Settled settled, int signal, bool lost);
@@ -117,7 +117,7 @@ class RolloutHostMachine {
   // `failure` says why --until or --only-if has failed, and is empty if that command has passed.
   Step on_rechecked(std::string failure, int signal);
   Step on_condition(const std::string& failure, int signal);
-  // `interrupted` says that no reboot was asked for. If that is unknown, use `begun`.
+  // Use `interrupted` if no reboot was requested, and `begun` if that is unknown.
   enum class Reboot : std::uint8_t { begun, not_needed, failed, interrupted };
   Step on_reboot(Reboot reboot, int signal, bool lost);
   Step on_shutdown(bool is_going_down);

@@ -50,7 +50,7 @@ constexpr const char* kRebootIfNeededLine =
 #include "reboot_if_needed.inc"
     ;
 
-// What runs beside the command and --until. Each part is absent unless the run may need it.
+// The helper shell commands and pipes of a run. Each is created only if the run may need it.
 struct RolloutLines {
   std::optional<GuardedCommand> condition{};
   std::optional<GuardedCommand> reboot{};
@@ -73,7 +73,7 @@ struct RolloutLines {
     return {};
   }
 
-  // The command's errors go through `errors`, unless that would take a terminal from the command.
+  // Captures the command's stderr in `errors`, unless stderr is a terminal.
   Result<void> fork_guardian(Supervisor& supervisor) {
     if (::isatty(STDERR_FILENO) != 0) return supervisor.fork_guardian();
     Result<ErrorPipe> pipe = ErrorPipe::open();
@@ -90,7 +90,7 @@ struct RolloutLines {
   }
 };
 
-// Returns the exit status, or -1 if the line has not ended by itself.
+// Returns the exit status, or -1 if the shell command did not exit by itself.
 int status_of_line(std::optional<GuardedCommand>& line, const Variables& environment,
                    const std::stop_token& stop) {
   if (!line) return -1;
@@ -106,8 +106,8 @@ struct LocalRun {
   bool runs_command = false;
 };
 
-// Returns this machine's runs under other plans, by the state directory. It leaves out
-// `known_plans`, and those whose commands have started this process.
+// Returns the other rollouts' runs in this host's state directory. Omits `known_plans`, and the
+// rollouts whose commands started this process.
 std::vector<LocalRun> local_runs(const RolloutRunOptions& options,
                                  const std::vector<std::string>& known_plans = {}) {
   std::vector<LocalRun> runs;
@@ -137,8 +137,8 @@ std::vector<LocalRun> local_runs(const RolloutRunOptions& options,
   return runs;
 }
 
-// Corrects the survey by what only this machine knows: which run has started this one, and what
-// runs under plans that this user may not read.
+// Corrects the survey with local knowledge: removes the run that started this process, and adds
+// runs of rollouts that the user may not read.
 void add_local_runs(const RolloutRunOptions& options, rollout::GroupSurvey& survey) {
   for (const std::string& outer : enclosing_rollouts(options.key_namespace)) {
     std::erase_if(survey.own_runs, [&](const auto& run) { return run.permit.rollout == outer; });
@@ -169,7 +169,7 @@ class RolloutPolicy {
   Result<Outcome> run(const std::optional<RolloutRun>& saved) {
     const std::jthread check_ins = keep_checking_in();
     for (Step step = decider_.start(saved); step != Step::exit;) step = take(step);
-    // A line with --resume only gives a permit back, and never asks for the next.
+    // A run with --resume only releases a permit, and never requests a new one.
     if (!decider_.declined().empty() && !options_.host.resume_only) {
       reporter_.report_postponed(decider_.declined());
     }
@@ -184,8 +184,8 @@ class RolloutPolicy {
   using Goal = rollout::RolloutKeeper::Goal;
   using DrainGoal = DrainMachine::Goal;
 
-  // While this process waits or works, the host's timer starts no other that could check in.
-  // The last check-in comes when the returned thread is destroyed.
+  // Checks in periodically, because the host's systemd timer starts no new run while this process
+  // lives. The last check-in happens when the returned thread is destroyed.
   std::jthread keep_checking_in() const {
     if (options_.every.count() == 0) return {};
     return std::jthread([this](const std::stop_token& stop) {
@@ -268,7 +268,7 @@ class RolloutPolicy {
     if (last && decider_.run().is_drained) request.drain_names = last->holder.drain_names;
     RolloutHostOptions host = options_.host;
     host.request = request;
-    // After a recheck or a drain the time may be over, and the host still needs the store's answer.
+    // After a recheck or a drain, the timeout may have passed, but one request is still needed.
     const bool asks_again = decider_.has_asked() || request.rechecks_only;
     const bool tries_once =
         options_.supervisor.timeout == std::chrono::milliseconds(0) ||
@@ -279,8 +279,7 @@ class RolloutPolicy {
       tell("waiting: " + why.text);
       report_wait(why);
       const session::ScopedCallLimit limit(deadline_, wait.stop);
-      // This does the slow part of the survey in advance. If it fails, the survey reports the
-      // error.
+      // Do the slow part of the survey in advance. If it fails, the survey reports the error.
       static_cast<void>(registry_.scan(supervisor_.client(), host));
     };
     Result<RolloutAdmission> response = RolloutAdmission{};
@@ -312,8 +311,8 @@ class RolloutPolicy {
     reporter_.report({phase, text, permit.value().holder.token});
   }
 
-  // A host in a queue is known by its key there. Only this process can tell whether a group still
-  // refuses the host, so that report lasts only as long as the wait.
+  // The status shows a queued host through its queue key. But only this process knows whether a
+  // group still blocks the host, so that reason is reported only while the process waits.
   void report_wait(const RolloutRefusal& why) {
     const bool is_of_group = rollout::kind_of(why.reason) == rollout::RefusalKind::group;
     end_group_report(/*is_replaced=*/is_of_group);
@@ -337,8 +336,7 @@ class RolloutPolicy {
     return {std::string(name_of(why.reason)), "not admitted: " + why.text};
   }
 
-  // The store knows the settled reasons anyway, and under `other_host` the id is not this
-  // host's.
+  // Skip `settled` reasons: the store shows them, and with `other_host` the id is another host's.
   void report_refusal(const RolloutRefusal& why) const {
     if (rollout::kind_of(why.reason) != rollout::RefusalKind::settled)
       reporter_.report(report_of(why));
@@ -396,7 +394,7 @@ class RolloutPolicy {
     };
     const int signal = supervisor_.interruptible(try_until_free, turn.lost);
     const bool lost = turn.lost.stop_requested();
-    // The shutdown's own signal may have cut the line short.
+    // The shutdown's own signal may have interrupted the reboot script.
     const bool may_have_begun = status <= 0 && signal != SIGINT;
     if (signal != 0 || lost || status < 0)
       return decider_.on_reboot(may_have_begun ? Reboot::begun : Reboot::interrupted, signal, lost);
@@ -504,7 +502,7 @@ class RolloutPolicy {
     const Result<RolloutTerms> terms = rollout_.terms();
     const RolloutPlan plan = terms ? terms->plan : RolloutPlan{.version = decider_.run().version};
     std::string failure;
-    // If the check of a left drain fails, the drain only stays.
+    // The check that ends a leftover drain need not wait: if it fails, the drain just stays.
     const bool takes_turn = !decider_.rechecks_left_drain();
     bool is_blocked = false;
     const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
@@ -582,7 +580,7 @@ class RolloutPolicy {
   std::jthread group_reporter_{};
 };
 
-// Empty: it cannot be read, and this run does not need it.
+// Returns the boot id. If it is unreadable, fails if `is_needed`, and otherwise returns "".
 Result<std::string> read_boot_id(const std::string& file, bool is_needed) {
   const Result<std::string> text = read_file(file);
   std::string id(text ? trimmed(*text) : std::string_view());
@@ -642,7 +640,7 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   const Result<std::optional<RolloutRun>> loaded = RolloutHostMachine::load(*directory, host);
   if (!loaded) return loaded.error();
   const std::optional<RolloutRun>& saved = *loaded;
-  // A unit that runs at every boot then needs neither a password nor the store.
+  // Exit early if there is nothing to resume, so that a boot unit needs no password or store.
   const bool may_be_idle = host.resume_only && !files.has_open_request();
   if (!saved && may_be_idle) return Outcome{};
   // Looking names up can be slow, and would keep the lock from a process that has work.
@@ -656,7 +654,7 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   if (!boot_id) return boot_id.error();
   const Result<std::string> drain_host = registry::checked_host(host.request.drain_host);
   host.is_drain_host_foreign = drain_host && is_foreign_host(*drain_host);
-  // --drain-host alone stands for what is at that address, and for nothing else on this machine.
+  // --drain-host without --drain covers only that address, and nothing else on this host.
   if (host.drains_own_hosts || !drain_host) host.request.fingerprint = own_fingerprint();
   if (!host.request.fingerprint.empty()) host.containers = own_containers;
   host.listeners_at = listeners_at;
@@ -664,7 +662,7 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   if (host.own_hosts.empty()) host.own_hosts = {"localhost"};
   if (host.drains_own_hosts) {
     host.request.drain_aliases = std::exchange(host.own_hosts, {});
-    // LocatedHost::of() tells by this that a person has named the address.
+    // LocatedHost::of() recognizes an operator's address by its absence from the aliases.
     if (drain_host) std::erase(host.request.drain_aliases, *drain_host);
     if (!drain_host) host.request.drain_host = host.request.drain_aliases.front();
   }

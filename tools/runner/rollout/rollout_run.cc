@@ -29,7 +29,7 @@ PermitFiles RolloutRun::files(Disk& disk, const std::string& rollout, const std:
 void RolloutRun::resume(const Boot& now, bool has_checkpoint) {
   if (!needs_reboot || boot.id.empty() || phase > Phase::rebooting) return;
   if (boot.id != now.id) {
-    // Without a checkpoint the command could only begin again, and reboot for ever.
+    // Without a checkpoint, rerunning the command would start over and cause a reboot loop.
     phase = has_checkpoint && !reboots_if_needed ? Phase::working : Phase::checking;
     needs_reboot = false;
     has_booted = true;
@@ -106,12 +106,12 @@ void RolloutRun::recorded() {
     phase = Phase::ended;
     return;
   }
-  // The permit stays. After a retry the command runs again, whatever boots have come between.
+  // The permit stays held. After a retry the command runs again, even if the host has rebooted.
   phase = Phase::working;
   result = {};
   boot = {};
   is_retry = true;
-  // A host that is still to go down begins anew, and so only in a window.
+  // A host that has yet to reboot starts over, and so must wait for a maintenance window.
   starts = needs_reboot ? 0 : std::min<std::int64_t>(starts, 1);
   if (reboots_if_needed) needs_reboot = false;
 }

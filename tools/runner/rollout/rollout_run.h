@@ -44,7 +44,7 @@ struct RolloutRun {
   bool has_booted = false;  // true if the host rebooted in this run, or in the run that it resumes
   std::int64_t starts = 0;  // how often the command has started under this permit
   Phase phase = Phase::working;
-  Boot boot{};  // of the command's last start or end, or of a reboot; no id before a start
+  Boot boot{};  // when the command last started or ended, or a reboot began; else empty
   // The run's result. In the phase `rebooting`, it is the result to record if no reboot follows.
   RolloutResult result{};
   // True if the drain may end without a check, because no command has changed the drained host.
