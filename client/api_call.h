@@ -18,8 +18,8 @@ Result<void> exchange_messages(Client& client, const std::string& endpoint, cons
                                google::protobuf::MessageLite& reply, CallKind kind,
                                const CallOptions& options);
 
-// Asks only `endpoint`, and only once; if it is empty, any endpoint. Give `kind` if the call's need
-// for an entry in the log does not tell whether it may be repeated.
+// Sends the call once to `endpoint`; an empty `endpoint` means any endpoint. By default, only calls
+// that write to the Raft log are unsafe to retry. `kind` overrides that default.
 template <class Call>
 Result<typename Call::Response> call_at(Client& client, const std::string& endpoint,
                                         const typename Call::Request& request = {},

@@ -15,9 +15,9 @@ namespace {
 // After this long without a retry, the next retry belongs to a new fault and is reported at once.
 constexpr Duration kRetryCalm = std::chrono::seconds(10);
 
-// A single refusal goes back to the caller, or is a recipe's test for an optional right.
+// One refusal is no event: the caller sees the error, or a recipe is testing a permission.
 constexpr std::int64_t kRefusalsUntilEvent = 3;
-// Each refusal is reported once in a period, and only so many different ones.
+// Each refusal is reported once per period, and a period has at most kRefusalEventsMax reports.
 constexpr Duration kRefusalPeriod = std::chrono::minutes(5);
 constexpr std::int64_t kRefusalEventsMax = 10;
 constexpr std::size_t kCountedRefusalsMax = 1000;
@@ -34,7 +34,7 @@ std::string range_in_words(const std::string& key, const std::string& end) {
   return formatted("the keys from {} to {}", shell_word(key), shell_word(end));
 }
 
-// A recipe may choose new keys for each attempt, so only their prefixes show that it is a retry.
+// A recipe may use new keys for each attempt. List their prefixes, so that retries give equal text.
 void add_needed_permissions(const etcdserverpb::TxnRequest& txn,
                             std::set<std::string>& permissions) {
   const auto add = [&permissions](const char* access, const std::string& key,
@@ -57,7 +57,7 @@ void add_needed_permissions(const etcdserverpb::TxnRequest& txn,
   }
 }
 
-// The store does not say which right is missing, so this lists all that the request needs.
+// The store does not say which permission is missing, so this lists all that the request needs.
 std::set<std::string> needed_permissions(std::string_view method, const std::string& request) {
   std::set<std::string> permissions;
   if (etcdserverpb::RangeRequest read; method == "Range" && read.ParseFromString(request)) {
@@ -152,7 +152,7 @@ void ClientMonitor::failed(std::string_view method, const std::string& request,
   }
   std::string message = "the cluster keeps refusing a request: " + error.message;
   if (error.reason == ErrorReason::missing_right) {
-    // A right names its keys in full.
+    // Permissions apply to full keys, so add the namespace to the request's keys.
     const auto permissions =
         needed_permissions(method.substr(method.rfind('/') + 1),
                            request_in_namespace(key_namespace_, method, request).value_or(request));

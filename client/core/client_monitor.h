@@ -15,7 +15,7 @@
 
 namespace conclave::client {
 
-// Keeps a client's counters, and words its events. Without a listener it only counts.
+// Keeps a client's counters, and builds its events' messages. Without a listener it only counts.
 //
 // Threads: the executor's tasks; counters() from any thread.
 class ClientMonitor final : public Monitor {
@@ -40,8 +40,8 @@ class ClientMonitor final : public Monitor {
   // Counts every retry. An outage causes thousands, so only some become events: the first, and then
   // one after each pause. The pauses grow from 1 s to 30 s.
   void retried(std::string_view method, const std::string& endpoint, std::string_view why);
-  // For every request, watch and renewal that has failed. A refusal that repeats becomes an event,
-  // so no recipe can retry one in silence. `request` is the wire message of `method`.
+  // Call this for every failed request, watch and renewal. A repeated refusal becomes an event, so
+  // that no recipe can retry silently. `request` is the wire message of `method`.
   void failed(std::string_view method, const std::string& request, const Error& error);
 
   ClientCounters counters() const;

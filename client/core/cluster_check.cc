@@ -12,7 +12,7 @@
 namespace conclave::client {
 namespace {
 
-// An endpoint that has left a question open for this long has stopped answering.
+// After this long without a response, the request for an endpoint's cluster id is sent anew.
 constexpr Duration kQuestionTimeout = std::chrono::seconds(3);
 
 bool requires_existing_key(const Compare& compare) {
@@ -85,7 +85,7 @@ void ClusterCheck::prepare() {
 void ClusterCheck::admit(Instant deadline, Store::Done<void> done) {
   Executor& executor = store_.executor();
   const Instant now = executor.now();
-  // A busy client goes by the last answers, so that no round delays its acquisitions.
+  // A busy client reuses the last cluster ids, so that no new check delays its acquisitions.
   const bool is_busy = now < std::exchange(last_acquisition_, now) + kShortInterval && !is_split_;
   const bool agree = responses_of(0) == 0 && responses_of(store_.cluster_id()) == questions_.size();
   if (now >= asked_at_ + (is_busy || agree ? kInterval : kShortInterval)) ask_all();
@@ -102,8 +102,8 @@ void ClusterCheck::admit(Instant deadline, Store::Done<void> done) {
 }
 
 Result<void> ClusterCheck::verdict() {
-  // One stale member must not keep a running candidate from taking over. A majority of the
-  // endpoints exists only once, so the clients that stay with it still exclude each other.
+  // One stale member must not keep a running candidate from taking over. Only one cluster can have
+  // a majority of the endpoints, so the clients of that cluster still exclude each other.
   const std::uint64_t own = store_.cluster_id();
   const bool has_majority = own != 0 && 2 * responses_of(own) > questions_.size();
   if (is_split_ && !(was_admitted_ && has_majority)) {
@@ -140,8 +140,8 @@ void ClusterCheck::tick() {
 void ClusterCheck::ask_all() {
   asked_at_ = store_.executor().now();
   for (Question& question : questions_) {
-    // An answer from before a restore must not be compared with one from after it. But a second
-    // cluster that is far away must not be forgotten just because its answer comes late.
+    // Forget old cluster ids, which may date from before a restore. But if the ids differ, keep
+    // each until its request times out, because a distant second cluster may just be slow.
     if (!is_split_ || (question.stream && asked_at_ >= question.asked_at + kQuestionTimeout)) {
       question.cluster_id = 0;
     }

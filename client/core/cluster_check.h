@@ -31,9 +31,9 @@ bool is_acquisition(const Txn& txn);
 // that were installed or restored separately each serve as a cluster of their own, and a client
 // that uses only one sees no sign of that.
 //
-// It asks all endpoints at once, on connections that it closes again. A member without a Raft
-// leader refuses the question, so a cluster counts only while it could grant a lock. With fewer
-// than two endpoints, the check does nothing.
+// The check asks all endpoints for their cluster id at once, on temporary connections. A member
+// without a Raft leader refuses the request, so a cluster counts only while it could grant a lock.
+// With fewer than two endpoints, the check does nothing.
 //
 // Threads: the executor's tasks. Lifetime: the store and the factory must outlive it. Destroying it
 // ends the acquisitions that wait, without a callback.
@@ -41,16 +41,16 @@ class ClusterCheck {
  public:
   // How long an acquisition waits for an endpoint that is silent.
   static constexpr Duration kPatience = std::chrono::milliseconds(100);
-  // How long the answers are good for, and how long if one is missing or differs.
+  // How long the cluster ids are cached. The short interval applies if an id is missing or differs.
   static constexpr Duration kInterval = std::chrono::seconds(10);
   static constexpr Duration kShortInterval = std::chrono::seconds(1);
-  // A client that acquires nothing asks only for the sake of `warn`. It first does so after this
-  // time, so that short commands pay nothing, and again when another cluster has answered it. While
-  // an endpoint gives no answer, it asks again at growing intervals.
+  // A client that acquires nothing checks only in order to call `warn`. It first checks after this
+  // delay, so that short commands pay nothing, and again whenever its cluster id changes. While an
+  // endpoint does not respond, the check is repeated at growing intervals.
   static constexpr Duration kFirstDelay = std::chrono::seconds(1);
   static constexpr Duration kRetryPauseMax = std::chrono::minutes(10);
 
-  // `warn` gets a line for people, once for each difference. It may be empty.
+  // `warn` is optional. It gets a message each time the endpoints begin to disagree.
   ClusterCheck(Store& store, ChannelFactory& factory, std::function<void(const std::string&)> warn);
   ~ClusterCheck();
 
@@ -61,9 +61,9 @@ class ClusterCheck {
   void set_endpoints(const std::vector<std::string>& endpoints);
   bool has_several_endpoints() const { return questions_.size() > 1; }
 
-  // Asks the endpoints unless they have been asked before, because an acquisition may follow.
+  // Starts the first check early, because an acquisition may follow. Later calls do nothing.
   void prepare();
-  // Calls `done`, perhaps before it returns, with whether an acquisition may be sent.
+  // Tells `done` whether an acquisition may be sent. It may call `done` before returning.
   // Errors: refused if this client has never been admitted, since its endpoints are probably wrong;
   // otherwise unavailable, so that a running program outlasts a restore.
   void admit(Instant deadline, Store::Done<void> done);
@@ -75,7 +75,7 @@ class ClusterCheck {
     std::unique_ptr<Stream> stream{};
     Instant asked_at{};
     std::uint64_t cluster_id = 0;  // 0: no answer
-    bool is_silent = false;        // an acquisition has waited for it in vain, so no other does
+    bool is_silent = false;        // it has timed out, so acquisitions no longer wait for it
   };
 
   void tick();
@@ -96,7 +96,7 @@ class ClusterCheck {
   Instant asked_at_ = Instant::min();
   Instant last_acquisition_ = Instant::min();
   Instant timeout_ends_ = Instant::max();
-  std::uint64_t checked_cluster_id_ = 0;  // that had answered the client before the latest tick
+  std::uint64_t checked_cluster_id_ = 0;  // the client's cluster id at the latest tick
   bool is_split_ = false;
   bool was_admitted_ = false;
   Duration retry_pause_{};

@@ -56,7 +56,7 @@ void Connections::note_answer(ConnectionId connection) {
   State& state = states_[connection.endpoint];
   state.answered_at = executor_->now();
   state.silent_since = Instant::max();
-  // A member without a leader answers the dial, and some requests between its refusals.
+  // A member without a Raft leader accepts connections, and serves some requests between refusals.
   if (state.is_up && !state.refusals.is_in_flight(state.answered_at)) state.give_ups.end();
   if (std::exchange(state.is_up, true)) return;
   state.has_reported_failed_dial = false;

@@ -24,9 +24,9 @@ struct ConnectionId {
 // as with a load balancer, so a new connection may reach a healthy member when the present one has
 // no leader or is silent. Calls that are open on the old connection run to their end.
 //
-// This class also tells the monitor about connections that are made or lost, but of those that it
-// gives up, only about the first in each member's outage. So whoever gives up a connection must do
-// that here, or its end would later be taken for a fault.
+// This class also tells the monitor about connections that are made or lost. Of the connections
+// that it abandons during a member's outage, it reports only the first. Always abandon a connection
+// through this class, or its end would later be reported as a fault.
 //
 // Threads: the executor's tasks.
 class Connections {
@@ -71,13 +71,13 @@ class Connections {
     bool was_ever_up = false;
     bool has_reported_failed_dial = false;  // since a server last answered
     Instant answered_at = Instant::min();
-    // When the oldest call was sent that has timed out with no answer to any call since.
+    // The send time of the oldest call that has timed out since the last response to any call.
     Instant silent_since = Instant::max();
     Instant given_up_at = Instant::min();  // of the previous connection
     Instant keep_until = Instant::min();
     Outage refusals{std::chrono::seconds(3)};  // by a member that cannot serve requests
     Outage give_ups{std::chrono::minutes(1)};  // ends when the member serves again
-    bool is_end_untold = false;                // of the previous connection
+    bool is_end_untold = false;                // the monitor was not told of the last disconnect
   };
 
   bool give_up(Endpoints::Index endpoint, std::string_view why);

@@ -115,7 +115,7 @@ void StoreCore::start_with_given_endpoints() {
 }
 
 void StoreCore::endpoints_changed() {
-  // The watches come first, because they ask a last question on the connection that is closed.
+  // The watches come first: they send a last progress request on the connection that will close.
   watches_->endpoints_changed();
   dialer_->endpoints_changed();
   renewer_->move_to_current_endpoint();
@@ -178,7 +178,7 @@ void StoreCore::txn(Txn txn, Instant deadline, Done<TxnResult> done) {
 void StoreCore::send_txn(Txn txn, Instant deadline, Done<TxnResult> done) {
   const CallKind kind = is_read_only(txn) ? CallKind::read : CallKind::write;
   // A member answers a transaction without operations from its own copy, which may be stale. A read
-  // makes it ask a quorum. Whoever may compare a key may also read it.
+  // forces a quorum read, and needs no more permission than the compare does.
   std::string key;
   const bool adds_read = kind == CallKind::read && only_compares(txn, key) && !key.empty();
   if (adds_read) txn.failure.emplace_back(Get{.key = std::move(key), .count_only = true});

@@ -44,7 +44,7 @@ struct CoreOptions {
 // without a callback.
 class StoreCore final : public Store {
  public:
-  // Errors: invalid_argument: the endpoint that it names is malformed.
+  // Errors: invalid_argument if an endpoint is malformed. The message names the endpoint.
   static Result<std::unique_ptr<StoreCore>> open(Executor& executor, ChannelFactory& factory,
                                                  CoreOptions options);
 
@@ -76,7 +76,7 @@ class StoreCore final : public Store {
   }
   // As Client::set_endpoints(). Returns whether the given endpoints have changed.
   Result<bool> set_endpoints(const std::vector<std::string>& names);
-  // Acquisitions pass through `check` until the next call. It may be null.
+  // Routes acquisitions through `check` from now on. Null turns the check off.
   void set_cluster_check(ClusterCheck* check) { cluster_check_ = check; }
   // From any thread.
   ClientCounters counters() const { return monitor_.counters(); }

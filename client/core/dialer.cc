@@ -10,9 +10,9 @@ namespace conclave::client {
 
 namespace {
 
-// How long an attempt to connect may be unanswered before a spare attempt begins. A server that is
-// busy with handshakes should not get more of them, so the short time applies only after a member
-// has failed. It leaves a session with the usual TTL about ten attempts.
+// How long a connection attempt may be unanswered before a parallel ("spare") attempt begins. Extra
+// handshakes would burden a busy server, so the short timeout applies only after a member has
+// failed. It allows about ten attempts within the usual session TTL.
 constexpr Duration kDialTimeout = std::chrono::seconds(1);
 constexpr Duration kShortDialTimeout = std::chrono::milliseconds(400);
 
@@ -85,7 +85,7 @@ void Dialer::dial_next() {
 void Dialer::dial(Endpoints::Index index) {
   Line& line = lines_[index];
   const Instant now = executor_->now();
-  // An attempt may still be under way, also one of an earlier search.
+  // An attempt may still be in flight, possibly from an earlier search.
   const bool is_due = !line.dialing || now >= line.spare_at;
   if (is_due && line.open_dials < kOpenDialsMax) {
     const Duration timeout = connections_.suspects_a_member() ? kShortDialTimeout : kDialTimeout;
@@ -98,7 +98,7 @@ void Dialer::dial(Endpoints::Index index) {
         });
   }
   executor_->cancel(std::exchange(line.spare_timer, 0));
-  // With too many open attempts, the end of one of them leads to the next.
+  // At the limit of open attempts, set no timer: the next attempt starts when an open attempt ends.
   if (line.open_dials == kOpenDialsMax) return;
   line.spare_timer = executor_->run_at(line.spare_at, [this, index] {
     lines_[index].spare_timer = 0;
@@ -122,7 +122,7 @@ void Dialer::answered(Endpoints::Index index, const CallStatus& status) {
     stop();
     return call_waiters();
   }
-  // The user has not asked for a learned endpoint, and cannot mend it.
+  // Failures of learned endpoints are not reported, because the user has not configured them.
   if (!endpoints_->is_learned(index)) report_failure(index, status);
   if (!searching_) return;
   const Instant now = executor_->now();
@@ -137,7 +137,7 @@ void Dialer::report_failure(Endpoints::Index index, const CallStatus& status) {
   const std::string failure = failure_text(name, status.message);
   connections_.note_failed_dial(index, failure);
   // A server that refuses the connection, for example because of the client's certificate, explains
-  // more than a dead member does. So only news about that same server replaces its refusal.
+  // more than a dead member does. So keep a refusal unless that same server is now unreachable.
   const bool keeps_refusal = tells_of_no_server(failure) && !last_failure_.empty() &&
                              !tells_of_no_server(last_failure_) &&
                              last_failure_.find(name + ": ") == std::string::npos;

@@ -47,7 +47,7 @@ void EndpointProbe::note_write() {
   }
 }
 
-// A probe bypasses the Caller, because its failure is no failure of the user's.
+// A probe bypasses the Caller, so that its failure is not reported as a failed call.
 void EndpointProbe::ask(Endpoints::Index index, std::string_view method, std::string request,
                         Channel::UnaryDone done) {
   Channel* spare = candidates_[index].channel.get();
@@ -66,7 +66,7 @@ void EndpointProbe::probe(Endpoints::Index index, int number) {
   ask(index, kMembersMethod, request.SerializeAsString(),
       [this, index, number, began = executor_->now()](const CallStatus& status,
                                                       std::string_view bytes) {
-        // A token expires on each member that it is not used on. The next round has a new one.
+        // A token expires on members that do not see it used. Get a new token for the next round.
         if (judge(status).fate == Fate::token_rejected) caller_->log_in_spare();
         etcdserverpb::MemberListResponse reply;
         // A member that was restored on its own is quick, but belongs to another cluster.
@@ -101,8 +101,8 @@ void EndpointProbe::finish(Endpoints::Index index, Duration cost) {
   });
 }
 
-// Only a gain of a fifth counts, so that noise moves no client. If the current endpoint has failed
-// its probe, nothing is known about its speed, and the Caller decides whether to leave it.
+// Moves only if another endpoint is 20% faster, so that noise moves no client. If the current
+// endpoint has failed its probe, its speed is unknown, and the Caller decides whether to leave it.
 void EndpointProbe::conclude() {
   const Endpoints::Index current = endpoints_->current();
   const Duration usual =

@@ -36,7 +36,7 @@ class EndpointProbe {
   static constexpr Duration kPause = std::chrono::seconds(30);
   // For so long, a client does not return to an endpoint that has failed it.
   static constexpr Duration kAvoidTime = std::chrono::minutes(10);
-  // For each endpoint in a round. The quickest counts, since the first has to connect.
+  // Probes per endpoint and round. The fastest counts, since the first includes the connecting.
   static constexpr int kProbes = 5;
 
   EndpointProbe(Executor& executor, Endpoints& endpoints, Connections& connections, Caller& caller,

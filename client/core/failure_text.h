@@ -5,11 +5,11 @@
 
 namespace conclave::client {
 
-// Words the failure of a call or a connection for people, with the endpoint. `text` is the
-// transport's. Of gRPC's long text for a connection that could not be made, only the cause is kept.
+// Builds the user's message for a failed call or connection, naming the endpoint. `text` is the
+// transport's error. gRPC's long text for a failed connection attempt is cut down to the cause.
 std::string failure_text(std::string_view endpoint, std::string_view text);
 
-// Whether a message contains the words that failure_text() has for an endpoint without a server.
+// Whether `message` contains failure_text()'s phrase "no server answers at".
 bool tells_of_no_server(std::string_view message);
 
 }  // namespace conclave::client

@@ -112,7 +112,7 @@ struct Translation {
   std::optional<std::string> request(std::string_view bytes) const {
     return method != nullptr ? changed(method->input_type(), bytes, add_prefix) : std::nullopt;
   }
-  // A malformed reply stays as it is, for its reader to reject.
+  // A malformed response is passed on unchanged, so that the code which parses it rejects it.
   std::string reply(std::string_view bytes) const {
     std::optional<std::string> inside = changed(method->output_type(), bytes, remove_prefix);
     return inside ? *std::move(inside) : std::string(bytes);

@@ -19,7 +19,7 @@ std::optional<std::string> request_in_namespace(const std::string& prefix, std::
 // each reply. Every message of a client passes through a channel, so no call, retry or resumed
 // watch can miss the prefix. A client without a namespace does not have this layer.
 //
-// Threads: the executor's tasks. Lifetime: `inner` must outlive it, and it its channels.
+// Threads: the executor's tasks. `inner` must outlive this factory, and the factory its channels.
 class NamespaceChannels final : public ChannelFactory {
  public:
   NamespaceChannels(Executor& executor, ChannelFactory& inner, std::string prefix)

@@ -11,9 +11,9 @@
 
 namespace conclave::client {
 
-// A channel to an address that the cluster has named. Another cluster may answer there, now or
-// later. So on each new connection it asks, without a token, which cluster it has reached, and it
-// counts as connected only if that is the client's. Until its first connect() it costs nothing.
+// A channel to an address from the cluster's member list. Another cluster may answer there, now or
+// later. So the channel checks the cluster id on each new connection, without sending a token, and
+// counts as connected only if the id is the client's. It opens nothing before the first connect().
 //
 // Calls and streams must wait for the Dialer. Lifetime: `endpoints` must outlive it.
 class LearnedChannel final : public Channel {

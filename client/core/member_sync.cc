@@ -32,9 +32,9 @@ std::vector<std::string> usable_addresses(const etcdserverpb::MemberListResponse
     return one.scheme == Endpoint::Scheme::https ||
            (one.scheme == Endpoint::Scheme::none && has_tls_files);
   });
-  // To a client on another machine, a member's "localhost" names something else. A local endpoint
-  // may also be a tunnel to a single server, whose default settings give it the same cluster id as
-  // any such server on this machine.
+  // To a client on another host, a member's "localhost" is the wrong address. A local endpoint may
+  // also be a tunnel to a remote single server. With default settings, that server has the same
+  // cluster id as any single server on this host, so the id check would not tell them apart.
   const bool learns_local = list.members_size() > 1 && std::ranges::any_of(known, is_on_this_host);
   std::vector<std::string> addresses;
   for (const etcdserverpb::Member& member : list.members()) {
@@ -105,8 +105,8 @@ void MemberSync::begin() {
   });
 }
 
-// The question bypasses the Caller, because its failure is no failure of the user's. It is
-// linearizable, because a member that is cut off may list members that are long gone.
+// The request bypasses the Caller, so that its failure is not reported as a failed call. It is
+// linearizable, because a partitioned member may list members that were removed long ago.
 void MemberSync::list_members(Endpoints::Index endpoint, Channel::UnaryDone done) {
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(true);

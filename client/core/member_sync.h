@@ -22,11 +22,11 @@ namespace conclave::client {
 // Threads: the executor's tasks.
 class MemberSync {
  public:
-  // A command that ends sooner, and has no lease, never asks.
+  // A command that ends sooner, and has no lease, never fetches the member list.
   static constexpr Duration kFirstDelay = std::chrono::milliseconds(100);
-  // So a short command makes no further connection.
+  // The delay before connecting to learned endpoints, so that short commands never do.
   static constexpr Duration kVisitDelay = std::chrono::seconds(1);
-  // After so many rounds without an answer, which outlast an election, another member is asked.
+  // After this many failed rounds, which outlast an election, another member is asked.
   static constexpr int kFailuresUntilMove = 6;
   static constexpr Duration kTimeout = std::chrono::seconds(5);
 
@@ -43,7 +43,7 @@ class MemberSync {
   MemberSync(const MemberSync&) = delete;
   MemberSync& operator=(const MemberSync&) = delete;
 
-  // A lease depends on the other members from its first moment, so the first round begins now.
+  // Starts the first round now, because a new lease needs other members to fail over to.
   void note_grant();
 
  private:

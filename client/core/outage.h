@@ -25,7 +25,7 @@ class Outage {
   bool is_in_flight(Instant now) const { return failed_at_ && now - *failed_at_ <= gap_; }
   Duration length(Instant now) const { return is_in_flight(now) ? now - began_ : Duration::zero(); }
 
-  // The pause before the next attempt. It is zero at first, and stays a small part of the outage.
+  // The pause before the next attempt: zero at first, then up to an eighth of the outage's length.
   Duration pause(Instant now, Random& random) const {
     if (!is_in_flight(now)) return Duration::zero();
     const Duration most = std::min((now - began_ - kShortOutage) / 8, kLongestPause);
@@ -33,7 +33,7 @@ class Outage {
   }
 
  private:
-  // Sessions with the usual TTL outlast an outage of this length only if they renew right after it.
+  // No pause during this time: a session with the usual TTL survives only if it renews right away.
   static constexpr Duration kShortOutage = std::chrono::seconds(5);
   static constexpr Duration kLongestPause = std::chrono::seconds(2);
 

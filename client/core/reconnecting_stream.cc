@@ -13,8 +13,8 @@ namespace {
 constexpr std::string_view kNoResponseInTime = "no answer in time";
 
 constexpr Duration kFirstStay = std::chrono::seconds(1);
-// A stream that outlasts its stay by this time has worked, so the stays begin anew. A delivered
-// message would not prove that, because small messages may precede the large one on every stream.
+// A stream that lives this much longer than `least_stay_` has worked, so `least_stay_` is reset. A
+// delivered message would not prove that, since small messages may precede the large one each time.
 constexpr Duration kStayResetTime = std::chrono::minutes(1);
 
 }  // namespace
@@ -35,8 +35,8 @@ ReconnectingStream::ReconnectingStream(Executor& executor, Endpoints& endpoints,
   });
 }
 
-// On a slow link, a large response on this stream may itself be what delays other requests. A new
-// stream would fetch that response again, so with one endpoint each move doubles the next stay.
+// On a slow link, a large response on this stream may itself delay other requests. A new stream
+// would fetch that response again, so with one endpoint each reopening doubles `least_stay_`.
 void ReconnectingStream::endpoint_stalled() {
   if (endpoints_->size() == 1) {
     const Duration age = executor_->now() - opened_at_;

@@ -15,9 +15,9 @@
 
 namespace conclave::client {
 
-// A stream that is kept open for as long as its owner needs it. It gets a token and a connection,
-// and when the stream breaks or its endpoint stalls, it opens another: at the next endpoint at
-// once, and after a pause when all have failed. The owner sends again what the old one has lost.
+// A stream that stays open while its owner needs it. This class gets a token and a connection, and
+// reopens the stream if it breaks or its endpoint stalls. It tries the next endpoint at once, and
+// pauses when all have failed. The owner resends what the old stream has lost.
 //
 // Invariant: there is at most one stream, or one wait for its connection. So the owner gets
 // `dropped` between any two calls of `opened`, and sends nothing twice on one stream.
@@ -25,7 +25,7 @@ namespace conclave::client {
 // Threads: the executor's tasks.
 class ReconnectingStream {
  public:
-  // A stream that was left for its silence, but is still open. Its messages go to `sink`.
+  // A stream that was replaced for not responding, but is still open. Its messages go to `sink`.
   struct SilentStream {
     std::unique_ptr<Stream> stream;
     std::shared_ptr<Channel::StreamSink> sink;
@@ -39,7 +39,7 @@ class ReconnectingStream {
     std::function<void(const Error& error)> refused;
     // Whether to try again after a refused login that a change of the password file may mend.
     bool waits_for_password = false;
-    // If set, it may keep a silent stream for its late answers. Precedes `dropped`.
+    // Optional. May keep an unresponsive stream open for late responses. Called before `dropped`.
     std::function<void(SilentStream silent)> left{};
   };
 
@@ -66,7 +66,7 @@ class ReconnectingStream {
   void open();
   // It must be open.
   void send(std::string message) { stream_->send(std::move(message)); }
-  // The endpoint has given a good answer, so the pauses begin anew.
+  // Call this after a good response. It resets the backoff.
   void succeeded();
 
   // Opens the stream anew if it is at another endpoint. This counts as no failure.
@@ -81,7 +81,7 @@ class ReconnectingStream {
   void drop();
   // Ends the wait for a connection, if there is one.
   void stop_dialing();
-  // Ends the stream and every step towards one.
+  // Ends the stream, and cancels any attempt to open a new stream.
   void close();
 
  private:

@@ -53,7 +53,7 @@ void SettingsCheck::check_certificate() {
   warn_(certificate_.warning + "; without a new one, the next connection after that time fails");
 }
 
-// The question bypasses the Caller, because its failure is no failure of the user's.
+// The request bypasses the Caller, so that its failure is not reported as a failed call.
 void SettingsCheck::list_members() {
   core_.endpoints().channel(endpoint_).unary(
       kMemberListMethod, {}, core_.caller().token(), core_.executor().now() + kTick,
@@ -77,7 +77,7 @@ void SettingsCheck::visit_endpoints() {
     Visit& visit = visits_[i];
     const auto on_reply = [this, &visit](std::string_view reply) {
       const std::optional<ResponseHeader> identity = identity_in(reply);
-      // A proxy, or a member of another cluster, is not listed from the start.
+      // A proxy or another cluster's member was never listed, so do not report it as removed.
       if (identity)
         visit.member_id = members_.contains(identity->member_id) ? identity->member_id : 0;
       visit.stream.reset();  // this destroys the running callback, so it comes last

@@ -11,13 +11,13 @@
 
 namespace conclave::client {
 
-// Warns a client that runs for months before its settings go out of date: its certificate nears its
-// end, or the members behind its endpoints are removed one by one.
+// Warns a long-running client before its settings go out of date: when its certificate is about to
+// expire, or when the members behind its endpoints are removed one by one.
 //
-// It looks at growing intervals, and soon after the client has changed to another endpoint. When
-// the members or the certificate have changed, it connects to each endpoint. That tells who is
-// there now, since a name may have moved to a new member. It also shows a renewed certificate to
-// the members, which then stop warning of the old one.
+// The check runs at growing intervals, and soon after the client has switched endpoints. If the
+// members or the certificate have changed, it connects to each endpoint to learn which member is
+// there now, since a host name may have moved. These connections also show a renewed certificate to
+// the members, which then stop warning about the old certificate.
 //
 // Threads: the executor's tasks. Lifetime: the core and the factory must outlive it.
 class SettingsCheck {
@@ -61,7 +61,7 @@ class SettingsCheck {
   Instant warned_at_{};
   Instant began_;
   Instant due_{};
-  Endpoints::Index endpoint_ = 0;  // that was in use at the last tick
+  Endpoints::Index endpoint_ = 0;  // the endpoint in use at the last tick
   Executor::TimerId tick_timer_ = 0;
   Executor::TimerId visit_timer_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

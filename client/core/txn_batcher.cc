@@ -12,11 +12,11 @@
 namespace conclave::client {
 namespace {
 
-// With fewer transactions under way, a batch would cost more than it saves.
+// With fewer transactions in flight, a batch would cost more than it saves.
 constexpr std::size_t kCrowdedCalls = 8;
 constexpr std::size_t kBatchedTxnBytesMax = 2 << 10;
-// While a batch is under way, the next one waits longer for more transactions, because a call costs
-// as much as several of them.
+// While a batch is in flight, the next batch waits longer for more transactions, because one call
+// costs as much as several transactions.
 constexpr Duration kLingerMax = std::chrono::milliseconds(1);
 constexpr Duration kShortLinger = std::chrono::microseconds(100);
 constexpr Duration kBatchProbePause = std::chrono::minutes(1);
@@ -73,7 +73,7 @@ void TxnBatcher::start(Batch unsent) {
   if (!batch->txns.empty()) expire(batch);
 }
 
-// What is malformed stays unanswered until the call ends.
+// Stops at a malformed response. The remaining transactions then fail when the call ends.
 void TxnBatcher::on_responses(Batch& batch, std::string_view bytes) {
   for (ByteReader reader(bytes); !reader.rest().empty();) {
     const std::size_t index = reader.le<std::uint8_t>().value_or(0);
@@ -89,7 +89,7 @@ void TxnBatcher::on_responses(Batch& batch, std::string_view bytes) {
 }
 
 void TxnBatcher::on_closed(Sent batch, const CallStatus& status) {
-  // etcd may have taken the server's place.
+  // The server may have been replaced by an etcd, which does not implement batches.
   const bool is_unknown = status.code == grpc::StatusCode::UNIMPLEMENTED;
   if (batch->txns.empty() || is_unknown) is_served_ = status.code == 0;
   if (is_served_ || is_unknown) is_unknown_to_server_ = is_unknown;
@@ -109,7 +109,7 @@ void TxnBatcher::on_closed(Sent batch, const CallStatus& status) {
   send_next();
 }
 
-// The end of the call tells the server that nobody waits.
+// Fails overdue transactions. If none is left, closes the call, so the server can stop its work.
 void TxnBatcher::expire(Sent batch) {
   const Instant now = executor_.now();
   const Txn* first = nullptr;
@@ -125,7 +125,7 @@ void TxnBatcher::expire(Sent batch) {
   }
 }
 
-// A callback may send again, or destroy this object, so each is a task of its own.
+// Each callback runs as its own task, because it may send again or destroy this object.
 void TxnBatcher::answer(Txn& txn, CallStatus status, std::string_view reply) {
   if (!txn.done) return;
   executor_.post([this, alive = std::weak_ptr(alive_), done = std::exchange(txn.done, nullptr),

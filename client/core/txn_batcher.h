@@ -52,7 +52,7 @@ class TxnBatcher {
     std::string request{};
     std::vector<Txn> txns{};
     std::unique_ptr<Stream> stream{};
-    Executor::TimerId timer = 0;  // of the sending, and then of the first deadline
+    Executor::TimerId timer = 0;  // first triggers the send, then the earliest deadline
   };
   using Sent = std::list<Batch>::iterator;
 

@@ -7,16 +7,16 @@
 
 namespace conclave::client {
 
-// Decides when a connection's transactions are worth a stream (api/txn_stream.h). A command that
-// takes one lock never opens one, and a store without the method is seldom asked.
+// Decides when to send a connection's transactions on a stream (api/txn_stream.h). A command that
+// takes one lock never opens a stream. If the server lacks the method, the client seldom retries.
 class TxnStreamPolicy {
  public:
   // A stream ends after this long without a transaction, since gRPC pings while a call is open.
   static constexpr Duration kIdleLife = std::chrono::seconds(1);
   static constexpr Duration kPauseAfterRefusal = std::chrono::minutes(10);
   static constexpr int kBusyCalls = 4;
-  // To a gateway a stream is one request, which it cuts off at a size (nginx: 1 MiB) or an age, or
-  // when it reloads. That would leave an outcome unknown, so the client begins a new one earlier.
+  // A gateway treats a stream as one request, and cuts it off at a size (nginx: 1 MiB), at an age
+  // or on a reload. That would leave an outcome unknown, so the client replaces the stream earlier.
   static constexpr std::size_t kStreamBytes = 256 << 10;
   static constexpr Duration kStreamLife = std::chrono::seconds(3);
 

@@ -22,14 +22,14 @@ constexpr Duration kCheckTimeout = std::chrono::seconds(5);
 constexpr std::string_view kStatusMethod = "/etcdserverpb.Maintenance/Status";
 constexpr std::int64_t kWholeStream = -1;
 constexpr int kTimesPassedOverMax = 3;
-// A gap ends a plain watch. One that follows a read has an owner who can read again, and thousands
-// of idle waiters have only such watches.
+// How often to request progress. A plain watch ends if its revision is compacted, so it asks often.
+// A follower (a watch after a read) can reread, and thousands of idle waiters use those.
 constexpr Duration kPlainProgressInterval = std::chrono::seconds(4);
 constexpr Duration kFollowerProgressInterval = std::chrono::minutes(1);
-// How long the watches wait for their progress at an endpoint that was taken away. It may hang.
+// How long to wait for a last progress response from a removed endpoint, which may hang.
 constexpr Duration kLastProgressTimeout = std::chrono::milliseconds(300);
 
-// conclaved gives the version of a current etcd.
+// Whether the server never reports progress ahead of events. conclaved poses as a current etcd.
 bool has_sound_progress(std::string_view version) {
   std::array<int, 3> numbers{};
   for (int& number : numbers) {
@@ -109,15 +109,15 @@ void WatchHub::prepare_move() {
   if (!can_move()) ask_progress();
 }
 
-// The answer about the progress moves the watches. Without it, a quiet watch would resume at a
-// revision that may have been compacted.
+// Requests progress first, and moves the watches when the response arrives. Otherwise a quiet watch
+// would resume at an old revision, which may have been compacted.
 void WatchHub::endpoints_changed() {
   if (!stream_.is_open() || is_leaving_ || endpoints_->is_in_rotation(stream_.endpoint())) return;
   executor_->cancel(progress_timer_);
   progress_timer_ = executor_->run_at(executor_->now() + kLastProgressTimeout, [this] {
     is_leaving_ = false;
     schedule_progress();
-    // A server that never tells the progress keeps the plain watches for as long as it answers.
+    // If the server never reports progress, plain watches stay with it for as long as it responds.
     const bool never_tells = numbering_ == Numbering::by_server || *trusts_progress_ == false;
     const auto is_plain = [](const auto& one) { return one.second.request.seen_revision == 0; };
     if (!never_tells || std::ranges::none_of(entries_, is_plain)) move_to_current_endpoint();
@@ -126,7 +126,7 @@ void WatchHub::endpoints_changed() {
   is_leaving_ = true;
 }
 
-// A failed call takes the client to another member. No call would then notice if this one hung.
+// Whether calls now go to another member, so that no call would notice if the stream's member hung.
 bool WatchHub::is_left_behind() const {
   const Endpoints::Index current = endpoints_->current();
   if (!endpoints_->is_in_rotation(stream_.endpoint())) return true;
@@ -156,8 +156,8 @@ void WatchHub::schedule_progress() {
   progress_timer_ = executor_->run_at(executor_->now() + kPlainProgressInterval, [this] {
     schedule_progress();
     const auto is_plain = [](const auto& one) { return one.second.request.seen_revision == 0; };
-    // The former member has not told its progress. Followers can do without it: if their revision
-    // was compacted, they read everything again.
+    // The old member has not reported its progress. Followers can move anyway: if their revision
+    // was compacted, their owners read everything again.
     const bool is_unanswered = progress_asked_at_ > caught_up_at_;
     if (is_left_behind() && is_unanswered && std::ranges::none_of(entries_, is_plain))
       return move_to_current_endpoint();
@@ -180,7 +180,7 @@ void WatchHub::ask_progress() {
   stream_.send(request.SerializeAsString());
 }
 
-// The question bypasses the Caller, because its failure is no failure of the user's.
+// The request bypasses the Caller, so that its failure is not reported as a failed call.
 void WatchHub::ask_version() {
   if (is_leaving_) return;  // a call would make a new connection to that endpoint
   endpoints_->channel(stream_.endpoint())
@@ -193,7 +193,7 @@ void WatchHub::ask_version() {
                  *trusts_progress_ = has_sound_progress(reply.version());
                } else if (status.message.starts_with("etcdserver: ") &&
                           judge(status).code == Errc::permission_denied) {
-                 // The releases with the fault tell their status to everybody.
+                 // The etcd releases with faulty progress reports never deny this call.
                  *trusts_progress_ = true;
                }
                if (trusts_progress_->has_value()) ask_progress();
@@ -538,8 +538,8 @@ void WatchHub::on_canceled(WatchId id, const etcdserverpb::WatchResponse& reply)
   stream_.leave_endpoint();
 }
 
-// Older releases of etcd also deny a watch whose token is merely outdated. A read tells the two
-// apart, since the Caller repeats it with new tokens.
+// Older releases of etcd also deny a watch whose token is merely outdated. A read tells that from a
+// missing permission, because the Caller retries the read with new tokens.
 void WatchHub::check_denied(WatchId id) {
   Entry& entry = entries_.at(id);
   entry.phase = Phase::waiting;

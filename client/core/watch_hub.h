@@ -64,8 +64,8 @@ class WatchHub {
   using WatchId = std::int64_t;  // chosen by the hub, the same on every stream, never used twice
   class Handle;
 
-  // A server that numbers watches itself counts from 0. The hub's ids begin far above that, so that
-  // an id in an answer cannot be one of them by chance.
+  // A server that numbers watches itself counts from 0. The hub's ids begin far higher, so that a
+  // server's id cannot match a hub's id by chance.
   static constexpr WatchId kFirstId = WatchId{1} << 32;
 
   // Who chooses the ids that the present stream's answers carry.
@@ -80,7 +80,7 @@ class WatchHub {
     Watch request;
     std::shared_ptr<Sink> sink;
     Phase phase = Phase::waiting;
-    std::int64_t server_id = 0;  // while it stands: its id in the server's answers
+    std::int64_t server_id = 0;  // in Phase::standing: the id in the server's responses
     // The first revision that has not been delivered yet; 0: the watch begins with the next
     // revision, which only the server's answer will tell.
     std::int64_t next_revision = 0;
@@ -88,11 +88,11 @@ class WatchHub {
     std::uint64_t cluster_id = 0;    // of the cluster that has created it
     std::int64_t seen_revision = 0;  // the store has surely had this revision
     bool token_renewed = false;      // since a server last accepted the watch
-    bool is_asked = false;           // it stood on this stream at a request for progress
+    bool is_asked = false;           // it was standing when this stream requested progress
     std::vector<Event> fragments;
-    // When its creation, as the only open one, last got no answer. An answer resets both fields.
+    // When a create request that was sent alone last timed out. A response resets both fields.
     std::optional<Instant> unanswered_at;
-    int times_passed_over = 0;  // unanswered by a server that had accepted other watches
+    int times_passed_over = 0;  // such timeouts on a server that accepted other watches
   };
 
   void end(WatchId id);
@@ -153,7 +153,7 @@ class WatchHub {
   bool is_leaving_ = false;  // the stream's endpoint was removed, and progress_timer_ ends the stay
   Instant progress_asked_at_{};
   Instant caught_up_at_{};  // when the stream opened, or last reported its progress
-  // About the server of the present stream. nullopt: it has not told its version yet.
+  // Whether this stream's server reports progress correctly. nullopt until its version is known.
   std::shared_ptr<std::optional<bool>> trusts_progress_;
   // Watches whose store may have been replaced, each with the newest revision that it has seen. The
   // server that accepted such a watch has reported an older revision, or has made up its header.

@@ -27,7 +27,7 @@ void AddressRotation::next(Done done) {
 }
 
 void AddressRotation::refresh() {
-  take_responses();  // of a lookup that ended after its wait
+  take_responses();  // from a lookup that finished after we had stopped waiting
   if (lookups_.is_busy()) return;
   // The lookup's thread inherits the mask.
   const ScopedSignalMask blocked;

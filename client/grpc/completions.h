@@ -10,8 +10,8 @@
 
 namespace conclave::client {
 
-// Takes one factory's completions to its loop, and counts those that are still to come. The
-// destructor waits for them.
+// Passes the gRPC completions of one channel factory to its event loop, and counts the outstanding
+// completions. The destructor waits for them.
 //
 // Threads: any.
 class Completions {
@@ -43,7 +43,7 @@ class Completions {
   }
 
  private:
-  // The thread that polls serves all clients, so it leaves the decoding of longer ones to the loop.
+  // The polling thread serves all clients, so longer responses are decoded on the loop's thread.
   static constexpr std::size_t kLongReplyBytes = std::size_t{64} << 10;
 
   LoopExecutor& loop_;

@@ -70,9 +70,9 @@ std::string to_string(const grpc::ByteBuffer& buffer) {
   return out;
 }
 
-// A call that was never sent, because there was no connection, has the channel's target as its
-// peer, and ends with one of these texts of gRPC's balancer and resolver. The missing peer alone
-// proves nothing: a call that timed out may have none although its request was sent.
+// If there was no connection, the unsent call has the channel's target as its peer, and ends with
+// one of the error texts below. The peer alone proves nothing: a call that timed out may have no
+// real peer although its request was sent.
 bool was_sent(const grpc::Status& status, const grpc::ClientContext& context) {
   if (status.error_code() != grpc::StatusCode::UNAVAILABLE) return true;
   const std::string peer = context.peer();
@@ -335,8 +335,8 @@ class GrpcChannel final : public Channel {
   bool connected() const override { return is_ready(*channel_); }
 
   void connect(ConnectDone done) override {
-    // An open connection can outlive a name server, a certificate or a server's room for new
-    // connections. So one of the attempts goes to the abandoned connection.
+    // New connections can fail while the old one works: DNS may be down, a certificate expired, or
+    // the server full. So one of the attempts probes the abandoned connection.
     if (!connected() && abandoned_ && ++dials_ > kDialsBeforeReturn && is_ready(*abandoned_)) {
       return probe(std::exchange(abandoned_, nullptr), std::move(done));
     }
@@ -424,8 +424,8 @@ class GrpcChannel final : public Channel {
   // A proxy may accept a connection although no member is behind it, so being ready is not enough.
   bool has_working_connection() const { return has_answered_ && connected(); }
 
-  // The failure that sends a client to this endpoint may also have struck a name server. So the
-  // addresses must be known before they are needed.
+  // Resolves the host in advance and at intervals, because the failure that makes a client switch
+  // to this endpoint may also have taken down a name server.
   void look_up_ahead() {
     target_.refresh();
     const Result<std::string>& known = target_.get();
@@ -435,7 +435,7 @@ class GrpcChannel final : public Channel {
         executor_->run_at(executor_->now() + lookup_pauses_.next(), [this] { look_up_ahead(); });
   }
 
-  // Asks for the host's addresses again. Calls `found` once `channel_` has some, or else `failed`.
+  // Resolves the host again. Calls `found` once `channel_` has addresses, or else `failed`.
   void look_up(Instant deadline, const std::function<void()>& found, const ConnectDone& failed) {
     target_.refresh();
     if (has_target_ && !target_.is_looking_up()) return found();
@@ -472,8 +472,8 @@ class GrpcChannel final : public Channel {
     });
   }
 
-  // Asks for a sign of life. If `channel` answers while no other connection works, later calls
-  // use `channel`.
+  // Sends a health check. If `channel` responds while no other connection works, later calls use
+  // `channel`.
   void probe(const std::shared_ptr<grpc::Channel>& channel, ConnectDone done) {
     grpc::GenericStub stub(channel);
     start_call_on(
@@ -563,7 +563,7 @@ class GrpcChannel final : public Channel {
   bool wants_next_address_ = false;
   UnaryCall::Registry calls_;
   std::vector<std::weak_ptr<StreamCall>> streams_;
-  std::size_t streams_max_ = 0;  // ended ones are pruned at this size: a proxy has thousands
+  std::size_t streams_max_ = 0;  // prune ended streams at this size; a proxy has thousands
 };
 
 std::string target_of(const Endpoint& endpoint) {
@@ -607,7 +607,7 @@ grpc::ChannelArguments arguments_for(const Endpoint& endpoint, bool tls,
   return arguments;
 }
 
-// For a connection to addresses of a host name. Certificates and gateways still go by the name.
+// When dialing resolved addresses, keeps the host name for certificate checks and for gateways.
 void keep_host_name(grpc::ChannelArguments& arguments, const Endpoint& endpoint, bool tls,
                     const GrpcOptions& options) {
   if (tls && !options.tls.server_name.empty()) return;
@@ -625,7 +625,7 @@ struct GrpcChannelFactory::Impl {
   std::shared_ptr<grpc::ChannelCredentials> tls{};
   Completions completions{executor};
 
-  // For a new connection: made of the files as they are now.
+  // Returns the credentials for a new connection, after rereading the TLS files.
   const std::shared_ptr<grpc::ChannelCredentials>& tls_credentials() {
     if (files.refresh() || !tls) {
       const TlsTexts& texts = files.texts();
@@ -660,7 +660,7 @@ Result<std::unique_ptr<Channel>> GrpcChannelFactory::open(const std::string& end
                    (parsed->scheme == Endpoint::Scheme::none && has_files);
   const std::string& server_name = impl_->options.tls.server_name;
   if (tls) allow_larger_curves(server_name.empty() ? parsed->host : server_name);
-  // Once the files were usable, the client goes on with what it has read of them.
+  // Fail only if the files were never usable. Otherwise the client keeps their last good contents.
   if (const auto& problem = impl_->files.problem(); tls && problem && !impl_->tls) return *problem;
   return std::unique_ptr<Channel>(std::make_unique<GrpcChannel>(
       impl_->executor, impl_->completions, impl_->options.dial_timeout,

@@ -20,11 +20,11 @@ namespace conclave::client {
 namespace {
 
 // The longest single wait. ConditionVariable waits on CLOCK_MONOTONIC, which stands still
-// while the machine is suspended, so a timer that came due meanwhile is noticed this much later at
+// while the host is suspended, so a timer that came due meanwhile is noticed this much later at
 // most.
 constexpr std::chrono::seconds kWaitMax{1};
 
-// Any task may call a handler that raises a signal, but a system call after each would be too slow.
+// How often to forward signals that a task has raised. A system call per task would be too slow.
 constexpr std::chrono::milliseconds kSignalInterval{100};
 
 // A caller leaves further tasks to the loop thread, so that its own call returns in time.
@@ -50,8 +50,8 @@ class RunningTask {
   const LoopExecutor* outer_;
 };
 
-// Defers a user's signal handlers and pthread_cancel(). Either could keep a caller from leaving,
-// and then no session would be renewed.
+// Defers a user's signal handlers and pthread_cancel(). Either could keep a caller stuck inside the
+// loop's tasks, and then no session would be renewed.
 class SignalBlocker {
  public:
   SignalBlocker() { ::pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state_); }
@@ -64,10 +64,10 @@ class SignalBlocker {
   int cancel_state_ = 0;
 };
 
-// For gRPC, a TLS handshake and the decoding of nested transactions.
+// The stack that inline tasks may need for gRPC, a TLS handshake and decoding nested transactions.
 constexpr std::uintptr_t kInlineStack_bytes = std::uintptr_t{256} << 10;
 
-// The addresses at which this thread's stack still has that much room.
+// The range of stack addresses at which this thread still has kInlineStack_bytes left.
 struct StackRange {
   std::uintptr_t lowest = 0;
   std::uintptr_t end = 0;
@@ -91,8 +91,8 @@ bool is_background_thread() {
   return ::getpriority(PRIO_PROCESS, 0) > ::getpriority(PRIO_PROCESS, main_thread);
 }
 
-// Not a thread that is short of stack, nor a fiber, whose stack has an unknown size. Nor a thread
-// that had a low priority at its first call: all clients would wait until it gets a processor.
+// False for a thread that is short of stack, or a fiber, whose stack size is unknown. Also false if
+// the thread had a low priority at its first call, since all clients would wait for it.
 bool can_run_inline() {
   thread_local const StackRange stack = is_background_thread() ? StackRange() : usable_stack();
   const auto here = reinterpret_cast<std::uintptr_t>(__builtin_frame_address(0));
@@ -232,7 +232,7 @@ void LoopExecutor::enqueue(Queued queued) {
     if (stopping_) return;
     tasks_.push_back(std::move(queued));
     if (tasks_.size() == kCrowdedTasks) crowded_until_ = now() + kCrowdedTime;
-    // Whoever runs tasks looks at the queue before it leaves.
+    // The thread that is running tasks checks the queue before it stops, so no wake-up is needed.
     if (is_busy_) return;
   }
   wake_.notify_one();
@@ -274,7 +274,7 @@ bool LoopExecutor::is_idle() {
   return !is_busy_ && tasks_.empty();
 }
 
-// If another thread runs the tasks, it may be the one that sets `done`. That would not end a poll.
+// Polls only while the loop is idle: a task on another thread could set `done` during the poll.
 void LoopExecutor::work_until(const std::atomic<bool>& done) {
   if (!allows_inline_ || !can_run_inline() || !poller_->is_pausing()) return;
   const SignalBlocker blocker;
@@ -282,7 +282,7 @@ void LoopExecutor::work_until(const std::atomic<bool>& done) {
 }
 
 Executor::TimerId LoopExecutor::run_at(Instant when, Task task) {
-  // A user's callback may start a request, and the answer would call it again.
+  // A user's callback may start a request, whose response would run user code on a caller's thread.
   if (loop_of_running_task != this) forbid_inline();
   const TimerId id = next_timer_++;
   timers_by_id_.emplace(id, timers_.emplace(std::pair(when, id), std::move(task)).first);

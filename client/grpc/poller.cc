@@ -9,11 +9,11 @@
 namespace conclave::client {
 namespace {
 
-// What no thread waits for, such as the loss of a lock, is noticed this much later at most.
+// Events that no thread is waiting for, such as a lost lock, are noticed at most this much later.
 constexpr std::chrono::milliseconds kPollerPause{5};
 // A caller gets no signal and sees no stop request while it polls, so it does not poll for long.
 constexpr std::chrono::milliseconds kCallerPollMax{10};
-// A call that follows another this closely is not worth the system call of catching up.
+// catch_up() skips its system call if the last poll ended less than this long ago.
 constexpr std::chrono::microseconds kFreshPoll{100};
 
 }  // namespace
@@ -66,7 +66,7 @@ void Poller::run() {
   }
 }
 
-// A caller that leaves does not wake this thread, which would cost what the caller has saved.
+// A caller that stops polling does not wake this thread: the wake-up would cancel out the saving.
 void Poller::wait_for_end_of_pause() {
   std::unique_lock lock(mutex_);
   for (;;) {

@@ -26,8 +26,8 @@ class Tag {
 // Polls gRPC's completion queue for all clients of the process. With a queue for each, gRPC would
 // wake three threads for an answer: the one that polls, its successor, and the queue's.
 //
-// One thread polls at a time, usually the poller's own. When that has served the last thread that
-// waited, it pauses for a few milliseconds, so that the next caller can poll for itself.
+// One thread polls at a time, usually the poller's own. After it has served the last waiting
+// thread, it pauses for a few milliseconds, so that the next caller can poll for itself.
 //
 // Threads: any. Lifetime: shared; all operations must have completed before it is destroyed.
 class Poller {
@@ -41,13 +41,13 @@ class Poller {
 
   grpc::CompletionQueue& queue() { return *queue_; }
 
-  // Counts those who rely on somebody else to poll. While there is one, there are no pauses.
+  // Counts the threads and loops that need another thread to poll. Polling never pauses for them.
   void count_dependents(int change);
   // Whether a caller could poll now. The answer may be outdated at once.
   bool is_pausing();
   // During a pause, polls on this thread while `goes_on`, for some milliseconds at most.
   void poll_while(const std::function<bool()>& goes_on);
-  // During a pause, takes what has come since the last poll, and does not wait.
+  // During a pause, handles the completions that have arrived since the last poll. Does not wait.
   void catch_up();
 
  private:

@@ -80,7 +80,7 @@ bool lacks_grpc_threads() {
 }
 
 Result<void> check_grpc_can_start() {
-  // What gRPC and the poller take, and what the first connection needs.
+  // The threads and descriptors that gRPC, the poller and the first connection need.
   constexpr int kThreads = 8;
   constexpr int kDescriptors = 6;
   if (has_inherited_grpc || grpc_is_initialized() != 0) return {};

@@ -2,7 +2,7 @@
 
 #include "conclave/base/result.h"
 
-// What concerns gRPC in the whole process.
+// Settings and state of gRPC that apply to the whole process.
 namespace conclave::client {
 
 // Each client reports its beginning and its end. gRPC may need a moment after the last client to
@@ -32,7 +32,7 @@ void keep_openssl_at_exit();
 void keep_grpc_until_exit();
 
 // gRPC follows each answer with a ping, to measure the bandwidth and widen its window. That adds to
-// what an idle waiter costs the store. For a program that gets only short answers.
+// an idle waiter's load on the store. Call this if the program gets only short responses.
 void turn_off_bandwidth_probes();
 bool probes_bandwidth();
 

@@ -59,7 +59,7 @@ int before_client_hello(SSL* connection, unsigned, const unsigned char**, std::s
   return 0;
 }
 
-// Curves that were set here would be overwritten by gRPC.
+// Only registers a hook, because gRPC would overwrite curves that were set here.
 void on_new_context(void* context, void*, CRYPTO_EX_DATA*, int, long, void*) {
   SSL_CTX_add_client_custom_ext(static_cast<SSL_CTX*>(context), kUnsentExtension,
                                 before_client_hello, nullptr, is_own_connection ? context : nullptr,

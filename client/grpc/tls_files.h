@@ -29,27 +29,27 @@ std::string expiry_warning(const std::string& cert_file);
 // Not thread-safe. Blocks while it reads the files.
 class TlsFiles {
  public:
-  // Errors: io: the file that it names cannot be read. invalid_argument: of certificate and key
-  // only one is given.
+  // Errors: io if a file cannot be read; the message names the file. invalid_argument if only one
+  // of certificate and key is given.
   static Result<TlsFiles> read(TlsOptions options);
 
-  // Why the files cannot be used as they were last read; it is io, and names the file.
+  // Set if the files were unusable when last read. The error is Errc::io, and names the file.
   const std::optional<Error>& problem() const { return problem_; }
   // Reads the files again, except pipes. While they cannot be used, as between the renewal of a
   // certificate and that of its key, texts() stays as it is. A valid certificate is not replaced by
   // one that has expired or is not valid yet. Returns whether texts() has changed.
   bool refresh();
   const TlsTexts& texts() const { return texts_; }
-  // What may be the reason for gRPC's `failure`: an unusable file, an expired certificate. Empty
-  // if nothing is known.
+  // Returns a likely cause of gRPC's `failure`, such as an unusable file or an expired certificate.
+  // Returns "" if no cause is known.
   std::string suspicion(std::string_view failure) const;
 
  private:
   explicit TlsFiles(TlsOptions options) : options_(std::move(options)) {}
 
   TlsOptions options_;
-  TlsTexts read_;   // last
-  TlsTexts texts_;  // the last usable ones
+  TlsTexts read_;   // the contents as last read
+  TlsTexts texts_;  // the last usable contents
   std::optional<Error> problem_;
 };
 

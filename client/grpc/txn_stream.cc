@@ -60,7 +60,7 @@ class TxnStream::Call final : public std::enable_shared_from_this<Call> {
     stream_->StartCall(begin(start_));
     is_reading_ = true;
     stream_->Read(&greeting_, begin(greet_));
-    // From the start, so that a stream that ends while it is idle gets no further request.
+    // Request the status now, so that we notice if the stream ends while idle, and stop using it.
     stream_->Finish(&status_, begin(finish_));
   }
 
@@ -160,7 +160,7 @@ bool TxnStream::prepare(const std::shared_ptr<grpc::Channel>& channel, std::stri
   if (call_ && policy_.is_used_up(now)) close();
   if (call_ && channel == channel_ && token == token_) return is_served_ && !call_->is_ending();
   if (call_) {
-    // A proxy's transactions have many tokens, so a new stream has to be earned again.
+    // The token or channel has changed. A proxy uses many tokens, so do not reopen at once.
     policy_.note_end(now, /*was_served=*/true);
     close();
   } else if (is_wanted) {
@@ -176,7 +176,7 @@ bool TxnStream::prepare(const std::shared_ptr<grpc::Channel>& channel, std::stri
 
 void TxnStream::send(const std::string& request, Instant deadline, Channel::UnaryDone done) {
   done_ = std::move(done);
-  // The end of the stream tells the server that nobody waits, as the end of a call would.
+  // At the deadline, close the stream. That tells the server to stop, as cancelling a call would.
   deadline_timer_ = executor_.run_at(deadline, [this] {
     deadline_timer_ = 0;
     on_end({grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded"});

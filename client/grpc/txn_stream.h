@@ -31,7 +31,7 @@ class TxnStream {
   // Call it before each short transaction on a `channel` that is connected. It opens and closes the
   // stream as needed. False: this transaction needs a call of its own.
   bool prepare(const std::shared_ptr<grpc::Channel>& channel, std::string_view token);
-  // Whether a transaction is under way.
+  // Whether a transaction is in flight.
   bool is_busy() const { return done_ != nullptr; }
   // Only right after prepare() has returned true.
   void send(const std::string& request, Instant deadline, Channel::UnaryDone done);
@@ -51,7 +51,7 @@ class TxnStream {
   std::shared_ptr<grpc::Channel> channel_;
   std::string token_;
   bool is_served_ = false;   // the server's first message has come
-  Channel::UnaryDone done_;  // of the transaction under way
+  Channel::UnaryDone done_;  // of the transaction in flight
   Executor::TimerId deadline_timer_ = 0;
   Executor::TimerId idle_timer_ = 0;
 };

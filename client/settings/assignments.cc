@@ -63,8 +63,8 @@ class AssignmentReader {
     return next.size() < text.size() && (next.front() == '#' || is_assignment);
   }
 
-  // Whether `text` is a comment, what follows `export` for variables of the lines above, or an
-  // option for a shell that loads the file.
+  // Whether `text` can be ignored: a comment, the names after `export` of variables that were set
+  // above, or a `set` option for a shell that loads the file.
   bool has_no_effect(std::string_view text) const {
     text = trimmed(text.substr(0, text.find('#')));
     if (text == "set -o allexport" || text == "set +o allexport") return true;
@@ -164,8 +164,8 @@ class AssignmentReader {
     return value;
   }
 
-  // Returns kNowhere unless a quoted text begins here. One of several lines must end the value, so
-  // that a forgotten quote does not swallow the settings below.
+  // Returns the position of the closing quote, or kNowhere. A quoted text of several lines counts
+  // only if it ends the value, so that a forgotten quote does not swallow the settings below.
   std::size_t closing_quote() const {
     if (!starts_with_quote(rest_)) return kNowhere;
     for (std::size_t at = 1; at < rest_.size(); ++at) {
@@ -228,7 +228,7 @@ class AssignmentReader {
   std::vector<Assignment> found_;
   Assignment current_;
   std::map<std::string, std::size_t> latest_;  // by name, the place in found_
-  std::size_t expanded_bytes_ = 0;             // each line A=$A$A doubles them
+  std::size_t expanded_bytes_ = 0;             // limited, since each line A=$A$A doubles a value
   std::size_t counted_bytes_ = 0;              // line_number() has looked at these
   int lines_ = 1;
 };

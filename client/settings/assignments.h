@@ -15,7 +15,7 @@ struct Assignment {
   std::string value;
   int line_number = 0;
   bool has_bad_syntax = false;      // such as a command or an open quote
-  bool has_unset_variable = false;  // of its own, or through a line above
+  bool has_unset_variable = false;  // directly, or through a variable that is set above
   bool is_used_below = false;       // as $NAME
 };
 

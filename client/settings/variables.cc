@@ -76,18 +76,18 @@ bool share_a_member(std::string_view some, std::string_view others) {
   return std::ranges::find_first_of(all, split_at(others, ','), {}, address, address) != all.end();
 }
 
-// Our systemd units get their variables from the file that CONCLAVE_UNIT_SETTINGS names. Neither it
-// nor the settings file may win in silence: the units would move, or take other locks than a shell.
+// Our systemd units get their variables from the file that CONCLAVE_UNIT_SETTINGS names. Fails if
+// that contradicts the settings file, since units and shells could then take different locks.
 Result<void> check_units(const Variables::Reader& variable, const std::string& file, bool closed) {
   const std::string shared = variable("CONCLAVE_UNIT_SETTINGS").value_or("");
   if (shared.empty() || setting_in(file, "CONCLAVE_ENDPOINTS") == "") return {};
   for (const std::string name : {"CONCLAVE_ENDPOINTS", "CONCLAVE_NAMESPACE"}) {
     const std::string ours = variable(name).value_or("");
-    // A flag or a file of this unit alone has made another choice.
+    // If the value is not from the units' file, a flag or this unit's own file has overridden it.
     if (setting_in(shared, name).value_or(ours) != ours) return {};
     const std::string theirs = setting_in(file, name).value_or("");
     bool agrees = name == "CONCLAVE_NAMESPACE" ? ours == theirs : share_a_member(ours, theirs);
-    // The package's own line alone does not show that anybody has connected the units.
+    // The settings file is unreadable, so only flag units that still have the package's default.
     if (closed) agrees = ours != "127.0.0.1:2379" || variable("CONCLAVE_USER");
     if (ours.empty() || agrees) continue;
     std::string text = shared;
@@ -146,7 +146,7 @@ Result<void> Variables::add_settings_file() {
   if (Result<void> agreed = check_units(environment_, path, closed); !agreed) return agreed;
   if (has_endpoints && (environment_("CONCLAVE_NAMESPACE") || is_overridden("CONCLAVE_NAMESPACE")))
     return {};
-  // A service's own user is given endpoints because the machine's file may be private.
+  // A service's user may get its endpoints from the environment because the host's file is private.
   if (has_endpoints && !named && closed) return {};
   if (!std::filesystem::is_regular_file(path, failure)) {
     const std::string reason =
@@ -159,7 +159,7 @@ Result<void> Variables::add_settings_file() {
     if (!value("CONCLAVE_ENDPOINTS").empty()) return {};
     return Error{Errc::io, path + " has no " + origin("CONCLAVE_ENDPOINTS")};
   }
-  // Neither reading is safe to guess: the endpoints may be those of the file's cluster, or not.
+  // Do not guess whether the file's namespace applies: the endpoints may be another cluster's.
   const std::string key_namespace = value("CONCLAVE_NAMESPACE");
   const std::string setting = origin("CONCLAVE_NAMESPACE") + " is " + shell_word(key_namespace);
   from_file_.clear();
@@ -170,7 +170,7 @@ Result<void> Variables::add_settings_file() {
                           "namespace too, as --namespace or CONCLAVE_NAMESPACE, or '' for none")};
 }
 
-// A server at the default address would grant locks that the named cluster knows nothing of.
+// Fails if another variable names a cluster: the default address would grant locks outside it.
 Result<void> Variables::check_default_address_is_meant() const {
   for (const std::string other : {"ETCDCTL_ENDPOINTS", "ETCDCTL_ENDPOINT", "ETCDCTL_PEERS",
                                   "ETCDCTL_DISCOVERY_SRV", "CONCLAVE_ENDPOINT"}) {
@@ -214,8 +214,8 @@ Result<void> Variables::read_settings(const std::string& path) {
   return {};
 }
 
-// A password belongs to its user, and a key to its certificate. A certificate names a user too,
-// whom the file's login would replace.
+// Overriding the user also overrides the file's password, and the certificate its key. A
+// certificate names a user too, so it also overrides the file's login, which would otherwise win.
 bool Variables::is_overridden(const std::string& name) const {
   const auto is_set = [this](const std::string& variable) {
     return !counts_as_unset(environment_(variable).value_or(""));

@@ -12,9 +12,9 @@
 // How the `conclave` command and client_options_from_environment() find the CONCLAVE_ variables.
 namespace conclave::client {
 
-// `conclave setup install` writes it, and a command that is given no endpoints reads it.
+// `conclave setup install` writes this file, and a command that is given no endpoints reads it.
 inline constexpr char kClientSettingsPath[] = "/etc/conclave/connection.conf";
-// Names another file in its place.
+// This variable names a settings file to read instead of kClientSettingsPath.
 inline constexpr char kSettingsFileVariable[] = "CONCLAVE_SETTINGS_FILE";
 // An empty variable counts as unset, so this one passes --namespace '' on to a child. It names the
 // settings file whose namespace is turned off, because a child may have another file.

@@ -2,9 +2,9 @@
 
 #include "conclave/api/rpc.pb.h"
 
-// An extension of MemberAdd. A second voter takes the majority away until it runs. With this field,
-// a member that is alone adds a learner instead, and promotes it when it has caught up. etcd
-// skips the field, and adds a voter; the response shows which it is.
+// An extension of MemberAdd. A cluster of one that adds a second voter has no quorum until the new
+// member runs. With this field, it adds a learner instead, and promotes the learner once it has
+// caught up. etcd ignores the field and adds a voter; the response shows which was added.
 namespace conclave::api {
 
 inline constexpr int kLateVoteField = 1000;  // far above the numbers of etcd's own fields

@@ -5,8 +5,8 @@
 
 namespace conclave::api {
 
-// The memory in which the response of one call may grow. Whoever carries the call to the node
-// implements it (front/memory/call_room.h), and the node asks it while it makes a long
+// The memory budget for the response of one call. The code that passes the call to the node
+// implements it (front/memory/call_room.h), and the node consults it while it builds a long
 // response.
 //
 // Threads: the one that drives the node. Lifetime: until the call is answered.
@@ -18,7 +18,7 @@ class ResponseRoom {
     refuse,  // the response is too large, or nobody waits for it
   };
 
-  // A response below this size needs no room, so that short reads never wait for memory.
+  // A response below this size needs no budget, so that short reads never wait for memory.
   static constexpr std::uint64_t kShortBytes = 16 << 10;
 
   // Equal for all calls of one connection, and never 0.
@@ -26,8 +26,8 @@ class ResponseRoom {
 
   // Whether the response may grow by another step.
   virtual Verdict ask() const = 0;
-  // The response now has about `bytes` in all. While it is not complete, the room may take the
-  // records out of its ranges, and keep them in a smaller form.
+  // Reports that the response now has about `bytes` in all. Until the response is complete, this
+  // object may move the records out of its ranges, and store them in a smaller form.
   virtual void grew(std::uint64_t bytes, bool is_complete) = 0;
   // Whether the records of a RangeResponse may go to add_packed(), instead of into the response.
   virtual bool takes_packed() const { return false; }

@@ -13,7 +13,7 @@ namespace conclave::api {
 struct RevocationReport {
   // The entries (tls/revocation.h) that the server enforces, and will still know after a restart.
   std::vector<std::string> entries{};
-  // The certificates that the server itself shows, in PEM form. Revoking one would cut it off.
+  // The server's own certificates, in PEM form. Revoking one of them would cut the server off.
   std::vector<std::string> own_certificates{};
   bool is_proxy = false;  // the report is about a proxy, and not about the member behind it
 };

@@ -18,7 +18,7 @@ void set_server_name(etcdserverpb::StatusResponse& status);
 // Reads that field; "" if the server is an etcd.
 std::string server_name(const etcdserverpb::StatusResponse& status);
 
-// The levels that a member knows, in another such field.
+// The feature levels (base/level.h) that a member knows of, in another additional field.
 struct StatusLevels {
   Level cluster = kUnknownLevel;
   std::map<std::uint64_t, Level> members{};  // itself, and those that it is linked with
@@ -27,13 +27,13 @@ void set_levels(const StatusLevels& levels, etcdserverpb::StatusResponse& status
 // Empty if the server states none.
 StatusLevels levels_of(const etcdserverpb::StatusResponse& status);
 
-// Sentences about what needs an operator soon although the member serves, such as a certificate
-// that is about to expire. They have a further such field, because scripts take a member with an
-// entry in Status.errors for broken.
+// Warnings about a member that still serves but soon needs an operator, such as a certificate that
+// is about to expire. They have their own additional field, because scripts treat a member with any
+// entry in Status.errors as broken.
 void add_warning(const std::string& text, etcdserverpb::StatusResponse& status);
 std::vector<std::string> warnings_of(const etcdserverpb::StatusResponse& status);
 
-// The name and the own_fingerprint() of the member's host, in further such fields.
+// The name and the own_fingerprint() of the member's host, also in additional fields.
 void set_host(const std::string& name, const std::string& fingerprint,
               etcdserverpb::StatusResponse& status);
 // Empty if the server states none.

@@ -6,10 +6,10 @@
 
 namespace conclave::api {
 
-// The token as it may be put into a call's metadata. gRPC ends the process at a byte that is not
-// printable ASCII, and a server may close the connection, with all its calls, at a very long field.
-// No store issues such a token. So it is replaced by another that is never valid, and the store
-// decides as it would have: it refuses the call only if authentication is on.
+// Returns a token that is safe to put into a call's metadata. gRPC aborts on bytes that are not
+// printable ASCII, and a very long field may make a server close the whole connection. No store
+// issues such a token, so we send an invalid placeholder instead. The result is the same: the store
+// refuses the call only if authentication is on.
 inline std::string_view sendable_token(std::string_view token) {
   constexpr std::size_t kBytesMax = 32 << 10;
   const auto is_visible = [](char byte) { return byte > ' ' && byte <= '~'; };

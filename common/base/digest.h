@@ -19,7 +19,7 @@ constexpr std::uint64_t mix_bits(std::uint64_t number) {
   return number ^ (number >> 31);
 }
 
-// Tells bytes that differ by accident; it is no defence against somebody who looks for a collision.
+// Detects accidental differences between bytes. It is no defence against deliberate collisions.
 // Digests are stored, so the function must never change.
 using Digest = std::uint64_t;
 

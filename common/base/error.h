@@ -33,12 +33,12 @@ enum class Errc {
   mismatch,            // a comparison in a transaction failed
   not_found,           // no such key, lease or member
   compacted,           // the requested revision was compacted away
-  permission_denied,   // the user lacks the right, or is not authenticated
+  permission_denied,   // the user lacks the permission, or is not authenticated
   resource_exhausted,  // a quota or a limit of the store is reached
   refused,             // any other refusal; the message is the store's own
   // The request itself is wrong; the same request can never succeed.
   invalid_argument,
-  // Errors on this machine: files, sockets, child processes.
+  // Errors on this host: files, sockets, child processes.
   io,
   corrupt,  // stored data is damaged
 };
@@ -68,7 +68,7 @@ enum class ErrorReason : std::uint8_t {
   quorum_at_risk,     // too few started members would remain
   learner_behind,     // the learner has not caught up with the Raft leader
   not_a_voter,        // only a voting member can become Raft leader
-  // Causes on the client's machine.
+  // Causes on the client's host.
   disk_full,       // the file system or the user's disk quota has no space left
   would_deadlock,  // a blocking call was made on the client's own thread
   loop_blocked,    // a callback or a handler has blocked the client's event loop

@@ -4,21 +4,21 @@
 
 namespace conclave {
 
-// A level names what a server understands: kinds and fields of log entries, rules of apply, and
-// stored forms. Each includes the ones below. replica/LEVELS.md lists what they bring.
+// A feature level says which log entries, rules for applying them, and storage formats a server
+// understands. Each level includes the lower levels. replica/LEVELS.md lists what each level adds.
 using Level = std::uint32_t;
 
 inline constexpr Level kUnknownLevel = 0;
 // Two builds of 0.1.0 are in use, without and with users and roles. Neither states its level.
 inline constexpr Level kFirstLevel = 1;
 inline constexpr Level kAccountsLevel = 2;
-// 0.2.0. From this level on, servers state theirs, and refuse data of a higher one.
+// Release 0.2.0. From here on, servers announce their level, and refuse data of a higher level.
 inline constexpr Level kStatedLevel = 3;
 
 // The level of this build.
 inline constexpr Level kOwnLevel = kStatedLevel;
 
-// The version that entries, store and snapshot have at a level. The servers that state no level
+// The format version of log entries, store and snapshots at a level. Servers that announce no level
 // read only version 1.
 constexpr std::uint32_t format_version(Level level) {
   return level < kStatedLevel ? 1 : level;

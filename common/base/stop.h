@@ -18,12 +18,12 @@ namespace conclave {
 // afterwards. A signal that the process ignores stays ignored.
 std::stop_token stop_on_signals();
 
-// Sleeps for that long, including time in which the machine is suspended. Returns false as soon as
+// Sleeps for `length`, including time in which the host is suspended. Returns false as soon as
 // a stop is requested.
 bool sleep_for(Timeout length, const std::stop_token& stop);
 
-// A stop token that fires as soon as one of two others does, such as a lock's lost() and the token
-// of stop_on_signals(). Keep the object while you use the token, because its end fires the token.
+// A stop token that fires as soon as either of two tokens does, such as a lock's lost() and
+// stop_on_signals(). Keep the object while you use the token: its destructor fires the token.
 class EitherStop {
  public:
   EitherStop(const std::stop_token& one, const std::stop_token& other)

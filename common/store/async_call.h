@@ -12,7 +12,7 @@
 namespace conclave {
 
 // Runs `start(finish)` as a task, and passes the result that it gives to `finish` on to a user's
-// handler. If `stop` is requested or the executor ends first, the handler gets `if_under_way`, and
+// handler. If `stop` is requested or the executor ends first, the handler gets `if_in_flight`, and
 // the result is dropped. Any thread may call it.
 template <class T, class Start>
 void call_with_handler(Executor& executor, std::stop_token stop, Errc if_in_flight, Start start,

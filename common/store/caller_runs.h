@@ -19,16 +19,16 @@ class Store;
 // an executor's tasks runs them itself, inline. client/README.md has the rules.
 namespace conclave::caller_runs {
 
-// What the destructors of one client have learnt about its store; see DestructorWait in patience.h.
+// Records how long a client's store has not responded; see DestructorWait in patience.h.
 struct Silence {
-  std::atomic<Instant> answered_at = Instant::min();  // an answer after `since` ends it
+  std::atomic<Instant> answered_at = Instant::min();  // a response after `since` ends the silence
   std::atomic<Instant> since = Instant::min();
-  std::atomic<Instant> until = Instant::min();  // it is forgotten then
+  std::atomic<Instant> until = Instant::min();  // the silence is forgotten at this time
 };
 
-// An executor whose tasks may run on its callers' threads, still one at a time and in order. Users'
-// code must run on its own thread. So callers run no more tasks once post() has been called from
-// outside its tasks: such a task may be a user's, or leave a user's callback behind.
+// An executor whose tasks may run on its callers' threads, still one at a time and in order. User
+// code must run on the executor's own thread. So once post() is called from outside a task, callers
+// run no more tasks: the posted task may be user code, or may register a user's callback.
 class CallerRunsExecutor : public Executor {
  public:
   // These two are for tasks that call no code of the user, now or later, except by call_user().
@@ -40,15 +40,15 @@ class CallerRunsExecutor : public Executor {
 
   // Fetches answers and runs their tasks until `done`, but only briefly, and perhaps not at all.
   virtual void work_until(const std::atomic<bool>& done) = 0;
-  // A thread begins (+1) or ceases (-1) to sleep until an answer comes, which another must fetch.
+  // Call with +1 when a thread sleeps until another thread fetches its response, and -1 afterwards.
   virtual void count_sleepers(int change) = 0;
 
   // From any thread. Zero while no task runs.
   virtual Duration age_of_running_task() const = 0;
   Silence& silence() { return silence_; }
 
-  // Names the library's own store on this executor, before another thread can ask. Any other is a
-  // user's code, such as a wrapper that logs.
+  // Registers the library's own Store. Call this before other threads use the executor. Any other
+  // Store, such as a wrapper that logs, counts as user code.
   void set_own_store(const Store& store) { own_store_ = &store; }
   bool is_own_store(const Store& store) const { return own_store_ == &store; }
 
@@ -57,17 +57,17 @@ class CallerRunsExecutor : public Executor {
   Silence silence_;
 };
 
-// The functions of a CallerRunsExecutor, for any executor. Those that are none get a plain post(),
-// or a call. So does a task that uses a user's store.
+// These work with any executor. Unless it is a CallerRunsExecutor, they use a plain post() or a
+// direct call. run_or_post() also uses post() if `store` is user code.
 void run_or_post(Store& store, Executor::Task task);
 void post_to_own_thread(Executor& executor, Executor::Task task);
-// Callbacks on a stop token are users' code.
+// Fires `source` on the executor's own thread, because stop callbacks are user code.
 void request_stop(Executor& executor, std::stop_source source);
 
 // Wakes the one thread that waits for a task. Create it with std::make_shared.
 class Wakeup : public std::enable_shared_from_this<Wakeup> {
  public:
-  // Only with an executor does the waiting thread run its tasks.
+  // If an executor is given, the waiting thread helps to run that executor's tasks.
   Wakeup() { ::sem_init(&wake_, 0, 0); }
   explicit Wakeup(Executor& executor);
   ~Wakeup() { ::sem_destroy(&wake_); }
@@ -88,8 +88,8 @@ class Wakeup : public std::enable_shared_from_this<Wakeup> {
   bool has_sleeper_ = false;               // guarded by mutex_
 };
 
-// While it exists, notify() on this thread wakes nobody; its destructor does. A caller thus
-// leaves the executor before the woken thread can take its processor and find the executor busy.
+// Defers this thread's notify() calls until the destructor. A caller thus leaves the executor
+// before the woken thread can preempt it and find the executor busy.
 class DeferredWakeups {
  public:
   DeferredWakeups();

@@ -2,8 +2,8 @@
 
 #include <functional>
 
-// A recipe may ask for something that it can do without, such as an optional right. The store's
-// refusal is then no fault, and must not become a ClientEvent::Kind::refused.
+// A recipe may try a request that it can do without, such as one that needs an optional permission.
+// A refusal is then no fault, and must not become a ClientEvent::Kind::refused.
 namespace conclave {
 
 // Call it while you handle such a refusal, within the Store's callback. Elsewhere it has no effect.

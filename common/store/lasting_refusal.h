@@ -8,9 +8,9 @@
 
 namespace conclave {
 
-// Lengthens the pauses between attempts while the cluster refuses a user's login or rights. Only a
-// person can mend that, and each attempt may cost the cluster the check of a password. The pause is
-// half of the time that the refusal has lasted, so a brief one delays nothing.
+// Lengthens the pauses between attempts while the cluster refuses a login or denies a permission.
+// Only an operator can fix that, and each attempt may cost the cluster a password check. The pause
+// is half of the time that the refusal has lasted, so a brief refusal causes no delay.
 class LastingRefusal {
  public:
   static constexpr Duration kLongestPause = std::chrono::seconds(30);

@@ -9,15 +9,15 @@ namespace {
 
 using caller_runs::CallerRunsExecutor;
 
-// On a loaded machine a short task can take a good part of this.
+// A task that runs this long counts as blocked. On a loaded host, short tasks can come close.
 constexpr Duration kBlockedAfter = std::chrono::milliseconds(250);
 constexpr Duration kOverduePoll = std::chrono::milliseconds(10);
 
-// All destructors together wait this much longer than one, which outlasts a change of Raft leader.
+// All destructors together may wait this much longer than one, enough for a change of Raft leader.
 constexpr Duration kSharedWait = std::chrono::seconds(2);
 // A shorter wait without an answer does not count as silence.
 constexpr Duration kShortestSilence = std::chrono::milliseconds(200);
-// An idle client gets no answer that would show that the store is back.
+// Silence is forgotten after this long, since an idle client would not notice the store's return.
 constexpr Duration kSilenceMemory = std::chrono::seconds(3);
 
 bool lasts(const caller_runs::Silence& silence, Instant now) {

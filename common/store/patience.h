@@ -8,8 +8,8 @@
 #include "conclave/store/caller_runs.h"
 #include "conclave/store/executor.h"
 
-// How long a thread waits for an executor's tasks. The tasks keep the deadlines, because they know
-// why a call has failed. But a user's callback can block them, so the thread watches the clock too.
+// Limits how long a thread waits for an executor's tasks. The tasks enforce deadlines, since they
+// know why a call failed. But a user's callback can block them, so the thread checks the clock too.
 namespace conclave {
 
 // Whether one task has been running for so long that it is probably waiting for something.
@@ -35,8 +35,8 @@ class Patience {
   std::optional<Instant> noticed_at_;
 };
 
-// The wait of a destructor that gives something back. While the store is silent, the destructors of
-// one client share their waiting time, so that a shutdown does not take longer with each handle.
+// The wait of a destructor that releases something. While the store does not respond, a client's
+// destructors share one timeout, so that a shutdown does not take longer with each handle.
 // Keep the object for as long as the wait lasts.
 class DestructorWait {
  public:

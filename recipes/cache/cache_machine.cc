@@ -24,7 +24,7 @@ void CacheMachine::on_get(Instant now, std::uint64_t request, const Result<GetRe
     if (request == request_) on_sync_read(now, response);
     return take_updates(now);
   }
-  // A page has to arrive within a request's time, so its number of keys follows their size.
+  // A page must arrive within the request timeout, so adapt its number of keys to their size.
   if (!response) {
     page_keys_ = std::max<std::int64_t>(page_keys_ / 4, 1);
   } else if (!response->kvs.empty()) {

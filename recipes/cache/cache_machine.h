@@ -27,8 +27,8 @@ struct State {
 // Applies a PrefixFollower's updates to a view, and finds out when the view has caught up.
 //
 // A sync reads the store's revision, and ends when the view has reached it. But the watch is silent
-// if only other keys have changed. So a second read asks for the number of keys and their latest
-// write. A view that has this write has all these keys; if it has no more, it equals the store.
+// if only other keys have changed. So a second read fetches the range's key count and latest write.
+// If the view includes that write and has the same number of keys, it equals the store.
 class CacheMachine final : public machine::FollowingMachine<> {
  public:
   explicit CacheMachine(const machine::FollowOptions& options)
@@ -65,7 +65,7 @@ class CacheMachine final : public machine::FollowingMachine<> {
 
   std::uint64_t asked_ = 0;  // the number of the latest sync
   std::optional<Round> round_;
-  // The latest read of a round. These ids lie above all that the follower uses.
+  // The id of the latest sync read. These ids are higher than all of the follower's request ids.
   static constexpr std::uint64_t kFirstRequest = std::uint64_t{1} << 63;
   std::uint64_t request_ = kFirstRequest;
   Instant retry_at_ = Instant::max();

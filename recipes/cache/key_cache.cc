@@ -45,7 +45,7 @@ class KeyCache::Core final : public machine::Driver<Core> {
   template <class Outcome>
   void async_wait(AsyncOptions options, Handler<KeyView> done, Outcome outcome) {
     machine::ChangeWait wait{.stop = std::move(options.stop), .deadline = options.deadline};
-    // The core keeps the wait, so a plain pointer to it is enough.
+    // The Core owns the wait, so the wait can safely capture a raw `this`.
     wait.attempt = [this, outcome = std::move(outcome), done] {
       const std::optional<Result<KeyView>> result = outcome(state());
       if (result) done(*result);

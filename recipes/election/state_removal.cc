@@ -41,7 +41,7 @@ class StateRemoval {
   void on_read(Instant now, const TxnResult& response) {
     const KeyValue& own = key_at(response, 0);
     const KeyValue& state = key_at(response, 1);
-    // If the leader's key is still on our lease or on that of a break, wait for its deletion.
+    // If the leader's key is still on our lease, or is being broken, wait for its deletion.
     // Otherwise the election has been paused and the term continues, so keep the state.
     if (own.version != 0)
       return own.lease == lease_ || session::is_broken_leader(own) ? try_later(now) : finish();
@@ -55,7 +55,7 @@ class StateRemoval {
     const bool is_retryable = machine::is_transient(error.code) || machine::is_store_full(error) ||
                               error.reason == ErrorReason::login_refused;
     if (is_retryable) return try_later(now);
-    // Hide this error: a user who lacks the right probably never published a state to delete.
+    // Hide this error: a user without the permission probably never published a state to delete.
     if (error.reason == ErrorReason::missing_right) expect_refusal();
     finish();
   }

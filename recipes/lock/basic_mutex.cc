@@ -20,7 +20,7 @@ session::TurnConfig turn_config(const Request& request) {
   return config;
 }
 
-// No key has this revision. A fence of 0 would hold, since it stands for an absent key.
+// No key has revision -1. Fence 0 would not do: its compare succeeds if the key is absent.
 Guard failing_guard(const std::string& name) {
   return {name + "/", Fence{-1}};
 }
@@ -101,7 +101,7 @@ bool Lockable<Handle>::hold(Result<Handle> lock) {
     if (code == Errc::would_block || code == Errc::timed_out) return false;
     throw Failure(lock.error());
   }
-  // A recursive lock is among the thread's holds already.
+  // Level::enter() has already recorded a recursive lock as held by this thread.
   if (!this->request_.is_recursive) session::note_thread_hold(name(), lock->guard());
   const std::lock_guard guard(mutex_);
   held_.emplace(std::this_thread::get_id(), *std::move(lock));
@@ -167,7 +167,7 @@ std::stop_token Lockable<Handle>::lost() const {
   return fired.get_token();
 }
 
-// A former holder must not write with the authority of the next one.
+// Only the locking thread gets a valid guard, so a former holder cannot use the next holder's.
 template <class Handle>
 Guard Lockable<Handle>::guard() const {
   const std::lock_guard guard(mutex_);

@@ -22,7 +22,7 @@
 // The methods that the mutexes have in common. Start with mutex.h.
 namespace conclave::locks {
 
-// What a mutex asks for.
+// The locks that a mutex acquires, and in which mode.
 struct Request {
   std::vector<std::string> names{};
   std::string label{};
@@ -65,7 +65,7 @@ class Acquirable {
   Request request_;
 
  private:
-  // Without `options`, it only tries.
+  // If `options` is null, this does not wait, like try_acquire().
   Result<Handle> take(const AcquireOptions* options);
   static Handle handle_of(std::shared_ptr<session::Claim> turn, const Request& request);
 };
@@ -80,7 +80,7 @@ class Lockable : public Acquirable<Handle> {
   // return false for would_block and timed_out.
   //
   // To take several locks, use MultiMutex (multi_mutex.h) and not std::scoped_lock or std::lock().
-  // Those give the first lock back whenever somebody is queued for the second, so they can starve.
+  // Those release the first lock whenever somebody is queued for the second, so they can starve.
   void lock();
   bool try_lock() { return try_lock_for(Duration(0)); }
   bool try_lock_for(Timeout timeout);
@@ -92,9 +92,9 @@ class Lockable : public Acquirable<Handle> {
   // key.
   void unlock() noexcept;
 
-  // These concern the lock that this thread has taken with lock() or a try_lock call. On any other
-  // thread, and in a callback of lost(), the first three concern the oldest such lock that is not
-  // unlocked, and the guard fails. So give a helper thread a copy of the fence or the guard.
+  // These refer to the lock that this thread has taken with lock() or a try_lock call. On other
+  // threads and in a callback of lost(), fence(), valid() and lost() refer to the oldest lock not
+  // yet unlocked, and guard() and txn() fail. So give a helper thread a copy of the fence or guard.
   // Without any lock, the fence is 0, valid() is false, and lost() has fired.
   Fence fence() const;
   bool valid() const;

@@ -35,7 +35,7 @@ class RecursiveMutex : public locks::Lockable<Lock> {
             {.names = {std::move(name)}, .label = std::move(options.label), .is_recursive = true}) {
   }
 
-  // A handler has no thread that could own the lock.
+  // Deleted, because a recursive lock belongs to a thread, and a handler has no thread of its own.
   // NOLINTNEXTLINE(bugprone-derived-method-shadowing-base-method): to take it away
   void async_acquire(AsyncOptions options, Handler<Lock> done) = delete;
 };

@@ -49,7 +49,7 @@ struct JobRecord {
   }
 };
 
-// The hosts take turns, so a problem is about each host that has had it since the last good run.
+// Hosts take turns at a job, so list every host that has had this problem since the last good run.
 inline void add_hosts_in_a_row(summary::Summary& out, const JobRecord& job) {
   for (const JobRun& run : job.runs) {
     if (run.state == JobRun::State::succeeded && run.terminated.empty()) break;

@@ -4,7 +4,7 @@
 
 namespace conclave::session {
 
-// If this process holds on behalf of another one, HolderInfo names that process. 0: it does not.
+// If not 0, the pid that HolderInfo reports, because this process holds locks on that one's behalf.
 inline std::atomic<int> holder_pid = 0;
 
 }  // namespace conclave::session

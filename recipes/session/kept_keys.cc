@@ -12,7 +12,7 @@ void KeptKeys::set(const std::string& key, std::optional<std::string> value, Ins
   const std::shared_ptr<Wish> former = std::exchange(wishes_[key], wish);
   if (former) {
     wish->stored = former->stored;
-    // It counts as written and overwritten at once.
+    // Report success to the earlier caller, as if its value had been written and then overwritten.
     if (former->done) std::exchange(former->done, nullptr)({});
   }
   write(wish, session_->lease());
@@ -23,8 +23,8 @@ void KeptKeys::move_to(std::shared_ptr<SessionCore> session) {
   for (const auto& [key, wish] : wishes_) write(wish, session_->lease());
 }
 
-// Whether to write the wish on this lease. After a loss, move_to() starts all writes anew. If no
-// new session will come, this tells the wish's caller.
+// Whether to write `wish` on this lease. After a session is lost, move_to() restarts all writes. If
+// no new session will come, this function reports the loss to the wish's caller.
 bool KeptKeys::goes_on(const std::shared_ptr<Wish>& wish, LeaseId lease) {
   const auto found = wishes_.find(wish->key);
   if (found == wishes_.end() || found->second != wish || lease != session_->lease()) return false;
@@ -64,7 +64,7 @@ void KeptKeys::on_answer(const std::shared_ptr<Wish>& wish, LeaseId lease, const
   // not_found means that the lease is gone, which the session is about to learn.
   const Error& error = response.error();
   const bool may_pass = machine::is_transient(error.code) || error.code == Errc::not_found;
-  // A refused value is given up only if its caller can be told. The former one then counts again.
+  // Drop a refused value only if its caller is still waiting. The last stored value then applies.
   if (!may_pass && wish->done && executor.now() < wish->deadline) {
     if (wish->value) wish->value = wish->stored;
     settle(*wish, error);

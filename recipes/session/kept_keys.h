@@ -27,7 +27,7 @@ class KeptKeys : public std::enable_shared_from_this<KeptKeys> {
   void move_to(std::shared_ptr<SessionCore> session);
 
  private:
-  // The newest wish for a key. It replaces the one before, whose attempts then end.
+  // The latest requested state of a key. It replaces the previous Wish, whose retries then end.
   struct Wish {
     std::string key;
     std::optional<std::string> value;
@@ -46,7 +46,7 @@ class KeptKeys : public std::enable_shared_from_this<KeptKeys> {
   const bool is_lasting_;
   std::map<std::string, std::shared_ptr<Wish>> wishes_;
   WriteOrder order_;
-  EntryGate gate_;  // not the session's, where locks would wait behind thousands of keys
+  EntryGate gate_;  // not the session's gate, or locks would wait behind thousands of keys
   LastingRefusal refusal_;
 };
 

@@ -15,14 +15,14 @@
 #include "conclave/base/result.h"
 #include "conclave/session/fence.h"
 
-// Nobody waits for ever for a hold of their own.
+// Detects that a caller is waiting for a lock or a permit that it holds itself.
 namespace conclave::session {
 
 class SessionSource;
 
 // Returns `acquire(options)`, where `options` are AcquireOptions or PermitOptions. If the wait has
-// no deadline, `refusal_of(status)` sees each of its reports. It returns an error if the caller is
-// in its own way, and nullopt otherwise. The wait then ends with that error.
+// no deadline, `refusal_of(status)` is called for each progress report. It returns an error if the
+// caller is blocked by its own hold, and the wait then ends with that error.
 template <class Options, class Refusal, class Acquire>
 std::invoke_result_t<Acquire, const Options&> acquire_unless_own(Options options,
                                                                  Refusal refusal_of,
@@ -45,8 +45,8 @@ std::invoke_result_t<Acquire, const Options&> acquire_unless_own(Options options
   return acquired;
 }
 
-// The locks that this thread has taken with the calls of std, such as Mutex::lock(), or through a
-// RecursiveMutex. Any other Lock is not among them, because it may have moved to another thread.
+// These track the locks that this thread took with Mutex::lock() and the like, or through a
+// RecursiveMutex. Other Locks are not tracked, because they may have moved to another thread.
 void note_thread_hold(const std::string& name, Guard held);
 void forget_thread_hold(const std::string& name, const Guard& held);
 std::vector<Guard> thread_holds_of(const std::vector<std::string>& names);
@@ -72,8 +72,8 @@ class Level {
   explicit Level(ThreadHoldMap::iterator hold);
 
   const std::shared_ptr<Claim>& claim() const { return claim_; }
-  // Returns true if other levels remain. Otherwise the caller has to release the claim. A further
-  // call only returns the same.
+  // Returns true if other levels remain. Otherwise the caller has to release the claim. Repeated
+  // calls change nothing, and return the same result.
   bool leave();
   bool has_left() const { return has_left_; }
 

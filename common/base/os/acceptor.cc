@@ -38,7 +38,7 @@ void turn_on(int fd, int level, int option, int on = 1) {
   setsockopt(fd, level, option, &on, sizeof(on));
 }
 
-// A socket that is bound to the port, or minus the errno.
+// Returns a socket that is bound to the port, or the negated errno.
 int bind_to(SocketAddress address, std::uint16_t port, bool is_only_one) {
   const int fd = socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return -errno;
@@ -115,7 +115,7 @@ Result<void> Acceptor::bind_all() {
       continue;
     }
     why = -fd;
-    // A name may also resolve to an address family that this machine does not have: skip it. A port
+    // A name may also resolve to an address family that this host does not have: skip it. A port
     // that is in use or forbidden is an error in any family.
     if (why == EADDRINUSE || why == EACCES) {
       stop();

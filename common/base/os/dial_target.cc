@@ -12,7 +12,7 @@
 namespace conclave {
 namespace {
 
-// A lookup of a name that was briefly absent may hang outside, while a new one would succeed.
+// A lookup of a briefly missing name may hang while a new one would succeed, so retry after this.
 constexpr Duration kLookupTimeout = std::chrono::seconds(2);
 
 bool has_chosen_resolver() {

@@ -7,9 +7,9 @@
 
 namespace conclave {
 
-// What to give gRPC as the target of a channel to a host. gRPC's own resolver ignores nsswitch.conf
-// and may wait for name servers that the system's does not need. Its other resolver can only be
-// chosen for a whole process, and lets one lookup hold up others. So gRPC gets addresses instead.
+// Resolves a host name into a gRPC target that lists its addresses. gRPC's default resolver ignores
+// nsswitch.conf, and may wait for name servers needlessly. Its other resolver can only be chosen
+// for a whole process, and lets one lookup block others. So we resolve the name ourselves.
 // No method blocks. Not thread-safe.
 class DialTarget {
  public:
@@ -22,7 +22,7 @@ class DialTarget {
   // Starts a lookup, unless the last one began within `pause`, or within 2 s and still runs.
   void refresh(Duration pause = {});
   bool is_looking_up() const { return lookups_.is_busy(); }
-  // The last known addresses outlast a lookup that fails. Errors: unavailable.
+  // Returns the target. A failed lookup keeps the last known addresses. Errors: unavailable.
   const Result<std::string>& get();
 
  private:

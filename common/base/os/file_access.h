@@ -11,7 +11,7 @@
 
 namespace conclave {
 
-// --owner and --mode: who may read a file that replaces none. Without a mode, the umask decides.
+// --owner and --mode, for a new file that replaces no other. Without a mode, the umask decides.
 struct FileAccess {
   std::optional<uid_t> user{};
   std::optional<gid_t> group{};
@@ -20,11 +20,11 @@ struct FileAccess {
   // `owner` is USER, USER:GROUP or :GROUP. Errors: invalid_argument, naming the flag.
   static Result<FileAccess> parse(const std::optional<std::string>& owner,
                                   const std::optional<std::string>& mode);
-  // For a copy of keys. Without a mode, only the owner and a group that is named may read it.
+  // The access for a file of stored keys. By default, only the owner and a named group may read it.
   FileAccess or_private() const { return {user, group, mode.value_or(group ? 0640 : 0600)}; }
 };
 
-// Makes the file and syncs it. At no time can others open it than those who may in the end.
+// Creates and syncs the file. Its permissions are never wider than the final ones, even briefly.
 Result<void> create_file(const std::filesystem::path& path, std::string_view text,
                          const FileAccess& access);
 

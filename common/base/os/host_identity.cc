@@ -29,7 +29,7 @@
 namespace conclave {
 namespace {
 
-// The machine id and the boot id should not leave the machine, so only digests are stored.
+// The machine id and the boot id should not leave the host, so only digests are stored.
 std::string read_machine_id() {
   return read_file("/etc/machine-id").value_or("");
 }
@@ -93,8 +93,8 @@ std::string_view suffix_of_installation(std::string_view text) {
   if (before == std::string_view::npos) return {};
   const std::string_view suffix = text.substr(before);
   const bool is_hexadecimal = suffix.find_first_not_of("-0123456789abcdef") == suffix.npos;
-  // A caller may name its machine by a UUID, which ends in groups of 4 and 12 hexadecimal digits.
-  // Those groups are no checksum, and two machines can share them. So only the whole UUID counts.
+  // A caller may name its host by a UUID, which ends in groups of 4 and 12 hexadecimal digits.
+  // Those groups are no checksum, and two hosts can share them. So only the whole UUID counts.
   const bool is_uuid = last - before == 5 && text.size() - last == 13;
   return is_hexadecimal && suffix.size() >= kSuffixMin && !is_uuid ? suffix : "";
 }

@@ -20,18 +20,18 @@ std::string own_host_name();
 // a reboot, but clones of a virtual machine may share it. NETWORK is a digest of the kernel's boot
 // id and of the network namespace. No two running systems share it, but it changes at each boot.
 //
-// Every user and every systemd sandbox of a machine gets the same result. A container gets another
+// Every user and every systemd sandbox of a host gets the same result. A container gets another
 // one. The result is empty if /proc is hidden.
 std::string own_fingerprint();
 // Returns the "/NETWORK" of the process `pid`, or "" if this user may not inspect that process.
 std::string network_fingerprint(const std::string& pid);
 
 // Returns "HOST-CRC-NUMBER", with the checksum of /etc/machine-id. `number` is a random number that
-// the host has saved. It decides only if that file is blank.
+// the host has saved. It identifies the host only if /etc/machine-id is blank.
 std::string own_installation(std::string_view number);
-// Returns the HOST of such a text, or "" if the text has another form.
+// Returns the HOST of an own_installation(), or "" if the text has another form.
 std::string_view host_of_installation(std::string_view installation);
-// Whether two such texts name the same installation. Texts of another form must be equal.
+// Whether two results of own_installation() name the same installation. Other texts must be equal.
 bool is_same_host(std::string_view one, std::string_view other);
 
 struct NetworkLink {
@@ -41,8 +41,8 @@ struct NetworkLink {
   bool is_derived = false;
 };
 
-// Identifies the machine on which a process runs. A candidate stores this, so that its next process
-// can tell whether the earlier one ran here, or may be alive on another machine with the same name.
+// Identifies the host on which a process runs. A candidate stores this, so that its next process
+// can tell whether the earlier one ran here, or may be alive on another host with the same name.
 struct MachineIdentity {
   // A digest of /etc/machine-id and of the network cards' addresses, because copies of a virtual
   // machine often share that file.
@@ -50,7 +50,7 @@ struct MachineIdentity {
   // A digest of the kernel's boot id and of the network namespace.
   std::string boot{};
   // A digest of hardware addresses that are unique to one running system. If there are none, this
-  // is empty, and the machine is not recognized after a reboot.
+  // is empty, and the host is not recognized after a reboot.
   std::string addresses{};
 
   static MachineIdentity of(const std::string& machine_id, const std::string& boot,
@@ -58,7 +58,7 @@ struct MachineIdentity {
   static MachineIdentity of_this_process();
   // Returns "" if the system does not provide enough information.
   std::string encode() const;
-  // Whether `encoded`, which another process got from encode(), identifies this same machine.
+  // Whether `encoded`, which another process got from encode(), identifies this same host.
   bool covers(std::string_view encoded) const;
 };
 

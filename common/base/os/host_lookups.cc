@@ -27,8 +27,8 @@ struct HostLookups::Shared {
   std::size_t threads = 0;
   std::size_t unanswered = 0;
 
-  // Some name servers drop questions for IPv6 addresses, and the C library then withholds the IPv4
-  // ones for many seconds. So a slow lookup gets a rival that asks only for those.
+  // Some name servers drop IPv6 queries, and the C library then withholds the IPv4 addresses for
+  // many seconds. So if a lookup is slow, a second lookup (`rival`) asks only for IPv4 addresses.
   void look_up(const std::string& host) {
     bool is_answered = false;  // under mutex
     const auto answer = [&](Result<std::vector<SocketAddress>> addresses) {
@@ -42,7 +42,7 @@ struct HostLookups::Shared {
       answered.notify_all();
     };
     std::jthread rival;
-    // Without a thread, one lookup has to do.
+    // If the thread cannot start, do without the second lookup.
     static_cast<void>(try_to_start([&] {
       rival = std::jthread([&] {
         std::unique_lock lock(mutex);

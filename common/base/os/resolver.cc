@@ -89,8 +89,8 @@ bool may_hide_outage() {
          !setting_in("/etc/resolv.conf", "nameserver").empty();
 }
 
-// Whether the name servers themselves say that `host` has no address. An address is no such answer
-// either: they have come back since the lookup that failed.
+// Whether the name servers themselves say that `host` has no address. Returns false if they return
+// an address, which means that they have recovered since the failed lookup.
 bool name_servers_deny(int family, const std::string& host, int flags) {
   struct __res_state state {};
   if (::res_ninit(&state) != 0) return false;

@@ -31,11 +31,11 @@ Result<std::vector<SocketAddress>> resolve_host(const std::string& host, std::ui
 
 struct InterfaceAddress {
   SocketAddress address{};
-  bool is_up = false;  // its interface
+  bool is_up = false;  // whether the address's interface is up
   bool is_on_loopback = false;
 };
 
-// The IPv4 and IPv6 addresses of this machine. Errors: io.
+// The IPv4 and IPv6 addresses of this host. Errors: io.
 Result<std::vector<InterfaceAddress>> interface_addresses();
 
 // As resolve_host(), but does not ask the name servers for IPv6 addresses.

@@ -9,7 +9,7 @@
 // the exception ends the program, through exit_on_shortage().
 namespace conclave {
 
-// Ends the message about a fork() or a thread that was refused.
+// The suffix of the error message for a fork() or a thread that the kernel has refused.
 inline constexpr const char* kProcessLimitAdvice =
     "; raise the limit of processes (ulimit -u, TasksMax, a container's pids limit) or of memory";
 
@@ -19,8 +19,8 @@ int needed_descriptor(int fd);
 // Calls `start`. If that lacks a thread or a descriptor, returns an Errc::io that names the limit.
 Result<void> try_to_start(const std::function<void()>& start);
 
-// Checks that so many more threads and descriptors can exist at once, by making them. This is for
-// code that cannot undo half a start, such as gRPC, which hangs or aborts if it lacks either.
+// Checks that this many more threads and descriptors can exist at once, by creating them. Call it
+// before starting code that cannot fail cleanly, such as gRPC, which hangs or aborts without them.
 Result<void> check_spare(int threads, int descriptors);
 
 // From now on, an uncaught lack of threads, descriptors or memory prints a line that begins with

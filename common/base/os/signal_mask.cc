@@ -57,7 +57,7 @@ void forward_raised_signals() {
     sigaddset(&one, number);
     const timespec at_once{};
     const bool is_taken = ::sigtimedwait(&one, nullptr, &at_once) == number;
-    // The write that has caused a SIGPIPE has failed, and that is enough.
+    // Drop SIGPIPE, because the write that caused it has already returned an error.
     if (is_taken && number != SIGPIPE) ::kill(::getpid(), number);
   }
 }

@@ -3,12 +3,12 @@
 #include <csignal>
 #include <utility>
 
-// A program decides which of its threads get a signal, and cannot do so for the library's threads.
-// So those block all signals.
+// A program chooses which of its threads get a signal, but cannot control the library's threads. So
+// the library's threads block all signals.
 namespace conclave {
 
-// All signals but those of a fault, for which the kernel would end the process instead of calling
-// the handler.
+// All signals except faults such as SIGSEGV. If those were blocked, the kernel would end the
+// process instead of calling the handler.
 sigset_t blockable_signals();
 sigset_t signal_mask_of_this_thread();
 

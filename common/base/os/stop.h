@@ -7,7 +7,7 @@
 
 namespace conclave {
 
-// Readable once a stop is requested.
+// A descriptor that becomes readable once a stop is requested, for use with poll().
 class StopEvent {
  public:
   explicit StopEvent(const std::stop_token& token);

@@ -27,7 +27,7 @@ std::vector<std::string> own_ips() {
   const auto all = interface_addresses();
   if (!all) return found;
   for (const InterfaceAddress& own : *all) {
-    // kube-proxy keeps the addresses of services, which lead elsewhere, on one that is down.
+    // Skip interfaces that are down: kube-proxy puts the addresses of remote services on one.
     if (!own.is_up) continue;
     if (const std::string ip = own.address.ip(); !ip.empty()) found.push_back(ip);
   }
@@ -76,8 +76,8 @@ std::string peer_ip_of(int fd) {
 }
 
 bool is_this_machine(const std::string& peer_ip) {
-  // The image sets this. A rootless engine forwards a published port from the container's own
-  // address, which would make the whole network look like this machine.
+  // Our container image sets this variable. A rootless engine forwards a published port from the
+  // container's own address, which would make the whole network look like this host.
   // NOLINTNEXTLINE(concurrency-mt-unsafe): no thread changes the environment
   static const bool only_loopback = std::getenv("CONCLAVE_IN_IMAGE") != nullptr;
   return is_loopback(peer_ip) || (!only_loopback && std::ranges::count(own_ips(), peer_ip) > 0);

@@ -7,13 +7,13 @@
 
 namespace conclave {
 
-// True for "localhost" and for the addresses that no other machine can reach.
+// True for "localhost" and for the addresses that no other host can reach.
 bool is_loopback(const std::string& host);
 
-// The IP addresses of this machine's interfaces that are up. Empty if the system does not tell.
+// The IP addresses of this host's interfaces that are up. Empty if the system does not tell.
 std::vector<std::string> own_ips();
 
-// Completes ":PORT" with this machine's address on the way to the first of `endpoints` that is not
+// Completes ":PORT" with this host's address on the route to the first of `endpoints` that is not
 // reached over loopback. Returns any other text unchanged. Sends no packet, but may block on DNS.
 // Errors: invalid_argument if all endpoints are local; unavailable if no route leads to any.
 Result<std::string> with_own_host(const std::string& address,
@@ -22,7 +22,7 @@ Result<std::string> with_own_host(const std::string& address,
 // The IP address of the other end of a TCP connection. Empty if that end has left already.
 std::string peer_ip_of(int fd);
 
-// Whether a result of peer_ip_of() is this machine's. Unless it is a loopback address, this asks
+// Whether a result of peer_ip_of() is this host's. Unless it is a loopback address, this asks
 // the kernel for all interfaces.
 bool is_this_machine(const std::string& peer_ip);
 

@@ -17,8 +17,8 @@ std::string format_any(std::string_view pattern, std::format_args values);
 
 }  // namespace format_detail
 
-// std::format, with the pattern checked by the compiler. Use it in its place: a direct call
-// compiles the whole formatter into each source, which costs seconds and 100 kB.
+// Like std::format, with the pattern checked by the compiler. Prefer this function: a direct call
+// of std::format compiles the whole formatter into each source, which costs seconds and 100 kB.
 template <class... Values>
 std::string formatted(std::format_string<format_detail::Plain<Values>...> pattern,
                       const Values&... values) {

@@ -7,13 +7,13 @@
 
 namespace conclave {
 
-// Flags and variables come from files and web pages, and bring along characters that nobody sees.
-// The command and the server remove them by these rules.
+// Flags and variables that were copied from files or web pages may contain invisible characters.
+// The command and the server remove those characters with the functions below.
 
 struct InvisibleCharacter {
   std::string_view bytes;
   std::string_view name;
-  bool may_be_inside;  // of a name
+  bool may_be_inside;  // whether it is allowed inside a name
 };
 inline constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 inline constexpr InvisibleCharacter kInvisibleCharacters[] = {
@@ -77,7 +77,7 @@ inline std::string invisible_character_in(std::string_view text) {
   return {};
 }
 
-// For an error that quotes the user's input, which would otherwise look correct.
+// Appends the name of an invisible character to an error, whose quoted input would look correct.
 inline std::string naming_invisible_character(std::string text) {
   const std::string name = invisible_character_in(text);
   if (name.empty() || text.find(name) != text.npos) return text;

@@ -16,7 +16,7 @@ inline constexpr std::size_t kInputBytesMax = std::size_t{64} << 20;
 // Settings and templates: their parsers take over a hundred times the size of the text.
 inline constexpr std::size_t kParsedBytesMax = std::size_t{1} << 20;
 inline constexpr std::size_t kHostListBytesMax = std::size_t{16} << 20;
-// Files in which a program keeps a part of the store.
+// The limit for files in which a program caches a part of the store.
 inline constexpr std::size_t kStoreCopyBytesMax = std::size_t{256} << 20;
 inline constexpr std::size_t kInputLinesMax = 200'000;
 
@@ -30,7 +30,7 @@ Result<void> check_line_limits(std::string_view text);
 // together with `bytes_before`, that is more than kInputBytesMax.
 Result<std::string> read_limited(std::istream& input, int last = EOF, std::size_t bytes_before = 0);
 
-// Leaves out the middle of a message that fills screens, because it quotes a wrong input.
+// Cuts out the middle of a very long message, such as an error that quotes a wrong input file.
 std::string abridged_message(std::string message);
 
 }  // namespace conclave

@@ -12,7 +12,7 @@
 namespace conclave {
 namespace {
 
-// It is empty if the user has turned a namespace off, which advice must then do too.
+// An empty string means that the user has turned the namespace off, so advised commands must too.
 std::optional<std::string> namespace_of_advice;
 
 std::string flag_text(const AdvisedFlag& flag) {

@@ -12,10 +12,10 @@ namespace conclave {
 // by it, so it must never change.
 std::string namespace_tag(std::string_view key_namespace);
 
-// Whether it ends in a letter or a digit, and so contains its neighbours: "/app" has "/app2/".
+// True if the namespace ends in a letter or digit, and so overlaps others: "/app" has "/app2/".
 bool is_bare_namespace(std::string_view key_namespace);
 
-// For a program that works in one namespace. Call it before any thread starts.
+// Sets the namespace for advised_command() and full_key(). Call it before any thread starts.
 void set_namespace_of_advice(std::string key_namespace);
 
 struct AdvisedFlag {
@@ -23,15 +23,15 @@ struct AdvisedFlag {
   std::optional<std::string> value{};
 };
 
-// A command that the reader can paste into a shell, which may have another namespace. Code that a
-// library's user can reach gives its client's `key_namespace`, since that program may have several.
+// Builds a command for the user to paste. It names the namespace, since the user's shell may have
+// another. Library code must pass its client's `key_namespace`, because a program may use several.
 std::string advised_command(std::string_view verb, const std::vector<std::string>& operands = {},
                             const std::vector<AdvisedFlag>& flags = {},
                             std::string_view key_namespace = {});
 
 // "the user needs: …", with the command that grants `right` for the keys below `prefix`.
 std::string needed_permission(const char* right, std::string_view prefix);
-// The key as a right names it: with the program's namespace before it.
+// Returns the key with the program's namespace before it, which is how permissions name keys.
 std::string full_key(std::string_view key);
 
 }  // namespace conclave

@@ -9,7 +9,7 @@
 
 namespace conclave {
 
-// How many bytes the cluster stores of what a failed task or upgrade has written.
+// How many bytes of a failed task's or upgrade's output the cluster stores.
 inline constexpr std::size_t kOutputMax = 2048;
 
 // Returns the end of `bytes` as UTF-8, in whole characters and at most kOutputMax bytes.

@@ -9,7 +9,7 @@
 namespace conclave {
 
 // The first object of its kind in a PEM text; nullptr if there is none, or if it is encrypted. It
-// is all inline, so that only the rooms that include it link OpenSSL.
+// is all inline, so that only the modules that include it link OpenSSL.
 template <class Object>
 auto first_in_pem(const std::string& text,
                   Object* (*parse)(BIO*, Object**, pem_password_cb*, void*),

@@ -35,8 +35,8 @@ inline std::size_t edit_distance(std::string_view a, std::string_view b) {
   return at(a.size(), b.size());
 }
 
-// The known word that `typed` is probably a misspelling of: the first of the nearest ones, with one
-// mistake for every four letters. Failing that, the only one that begins with it.
+// Returns the known word that is nearest to `typed`, allowing one mistake per four letters. Ties go
+// to the first. If none is near, returns the word that begins with `typed`, if there is only one.
 inline std::optional<std::string_view> nearest_word(std::string_view typed,
                                                     std::span<const std::string_view> known) {
   std::optional<std::string_view> nearest;

@@ -11,7 +11,7 @@
 
 #include "conclave/base/text/utf8.h"
 
-// Keeps text from outside from steering the terminal that shows it.
+// Keeps untrusted text from controlling the terminal that shows it ("steering" it).
 namespace conclave {
 
 // If `bytes` begin with a control character, or with one that changes the direction of writing or

@@ -11,8 +11,8 @@
 namespace conclave::session {
 namespace {
 
-// The highest create revision that a writer beyond `page` can have. A reader's note stays true,
-// because new keys are younger, and a reader never becomes a writer.
+// Returns the highest create revision that a writer beyond `page` can have. A reader's stored
+// `skip_above` stays valid, because new keys are younger, and a reader never becomes a writer.
 std::int64_t newest_unseen(const OwnKey& own, const GetResult& page) {
   std::int64_t newest = page.more && !page.kvs.empty() ? page.kvs.back().create_revision : 1;
   for (const KeyValue& kv : page.kvs) {

@@ -86,8 +86,8 @@ class ContenderKeys {
   // Call this if no predecessor was found. Returns true if another read_txn() is needed, either to
   // read more of the older keys, or to delete a former holder's key that has no lease.
   bool needs_another_read(Reads queues);
-  // Call this when the search for a predecessor is over. A reader that has passed many readers
-  // notes `skip_above` in its key, for those behind it. Returns true if read_txn() will write that.
+  // Call this after the search for a predecessor. A reader that has scanned many readers stores
+  // `skip_above` in its key, to shorten later scans. Returns true if read_txn() will write it.
   bool plan_note();
   bool predecessor_has_left(const std::vector<Event>& events) const;
 

@@ -10,7 +10,7 @@
 
 namespace conclave::session {
 
-// The time by which a claim's user must show that it still works; see Holding::heartbeat().
+// The deadline for the holder's next heartbeat; see Holding::heartbeat().
 //
 // Threads: any thread may call due(), is_overdue() and expect(). Call the others only in the
 // executor's tasks. expect() and expire_or_wait() both compare and swap the time, so a heartbeat
@@ -35,7 +35,7 @@ class Heartbeat {
 
   void set_on_overdue(std::function<void()> on_overdue) { on_overdue_ = std::move(on_overdue); }
 
-  // If the time has passed, calls `on_overdue` and returns true. Otherwise runs `check_again` then.
+  // After the deadline, calls `on_overdue` and returns true. Before it, schedules `check_again`.
   bool expire_or_wait(Executor& executor, Executor::Task check_again) {
     Instant limit = due();
     if (executor.now() < limit || !due_.compare_exchange_strong(limit, Instant::min())) {

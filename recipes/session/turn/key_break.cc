@@ -21,11 +21,11 @@ namespace {
 
 using std::chrono::seconds;
 
-// The holder may renew its lease just before the first move, so a second one corrects the time.
+// A break moves the key to a new lease twice: the holder may renew just before the first move.
 constexpr std::uint32_t kMoves = 2;
-// Counts for the only move of a leader whose session the breaker cannot follow.
+// The move count of a leader that will not notice the break. Its key moves once, for a whole TTL.
 constexpr std::uint32_t kMoveForWholeTtl = 3;
-// Only the lease of a paused election is longer.
+// No session has a longer TTL, so a longer lease means that the election is paused.
 constexpr Duration kSessionMax = std::chrono::hours(24 * 365 * 5);
 
 std::string_view last_part(std::string_view key) {
@@ -50,7 +50,7 @@ bool is_leader(const Contender& holder) {
   return !holder.key.starts_with(roots::kSemaphores) && !is_lock_contender(holder);
 }
 
-// After a pause, a key may be on another session than the one that it names.
+// Whether the leader watches for a break. After a pause, its key may be on another session's lease.
 bool looks_out_for_break(const Contender& leader) {
   const std::string_view key = leader.key;
   const auto nonce = leading_integer<std::uint64_t>(key.substr(key.rfind('-') + 1), 16);
@@ -75,7 +75,7 @@ std::optional<BreakWrite> next_move_of_leader(const Contender& leader, const Lea
   return write;
 }
 
-// Without the rights for this, the leader learns of the break only when its key is gone.
+// If we lack the permission to revoke, the leader learns of the break only when its key is gone.
 void end_session(Store& store, LeaseId id, Instant deadline) {
   const auto session = await_call<LeaseInfo>(store, deadline, &Store::lease_info, id, true);
   if (session && may_end_session(*session))

@@ -9,25 +9,25 @@
 #include "conclave/session/queue.h"
 #include "conclave/store/store.h"
 
-// Takes a lock, a leadership or a permit away without letting the next waiter in beside its holder.
-// The hold's key moves to a lease that nobody renews, and that lasts as long as the holder's own
-// lease would. So a break ends by itself. The KEYS.md of each recipe has the stored form.
+// Breaks a lock, a leadership or a permit, without letting the next waiter overlap with the holder.
+// The holder's key moves to a lease that nobody renews, and that lasts as long as the holder's own
+// lease would. So a break completes by itself. Each recipe's KEYS.md has the stored form.
 namespace conclave::session {
 
-// The value of a lock or a permit says that it is being broken.
+// Whether the value of a lock's or a permit's key marks the key as being broken.
 inline bool is_broken(std::string_view value) {
   return value.starts_with("broken_lease=");
 }
-// A leader's value belongs to its user, so the id of the key's lease says it instead.
+// The same for a leader. Its value belongs to the user, so the mark is in the key's lease id.
 bool is_broken_leader(const KeyValue& kv);
-// The nonce for a candidate's key. It tells a breaker that the candidate looks out for a break.
+// Marks the nonce of a candidate's key, to tell a breaker that the candidate watches for a break.
 constexpr std::uint64_t candidate_nonce(std::uint64_t nonce) {
   return (nonce & ~std::uint64_t{0xffff0000}) | 0xb4ea0000;
 }
 
-// False for a candidate. Other clients give only the keys of their elections a value.
+// True for a lock's key, false for a candidate's. Other clients give only election keys a value.
 bool is_lock_contender(const Contender& one);
-// The lease whose end shows that the holder has stopped, even after the key has left it.
+// The holder's original lease, even after the key has moved. Its end shows that the holder stopped.
 LeaseId session_lease_of(const Contender& holder);
 
 struct BreakWrite {
@@ -36,11 +36,11 @@ struct BreakWrite {
   LeaseId lease = 0;              // the id to ask for; 0: any
   bool ends_session = false;      // the holder will not notice the write; see may_end_session()
 };
-// `session` is the state of session_lease_of(holder), and `random` is a new number for each call.
-// nullopt: only wait.
+// Returns the next write of a break, or nullopt if the caller only has to wait. `session` is the
+// state of session_lease_of(holder), and `random` must be a new number for each call.
 std::optional<BreakWrite> next_break_write(const Contender& holder, const LeaseInfo& session,
                                            std::uint64_t random);
-// Whether a leader's session, after its key has left it, holds nothing that a successor waits for.
+// Whether a broken leader's session may be revoked: it has only election and registry keys left.
 bool may_end_session(const LeaseInfo& session);
 
 // The functions below block.

@@ -39,7 +39,7 @@ void KeyRemoval::remove(Instant now) {
   retry_at_ = Instant::max();
   ++request_;
   SendTxn send{request_, removal_of(what_), now + kRequestTimeout};
-  // Otherwise the key may well be gone, and the compare would fail for all merged requests.
+  // Do not merge a removal if the key may be gone: its compare would fail all merged requests.
   if (request_ == 1 && !what_.uncertain) send.queue = what_.queue;
   actions_.emplace_back(std::move(send));
 }
@@ -47,7 +47,7 @@ void KeyRemoval::remove(Instant now) {
 void KeyRemoval::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response) {
   if (request != request_ || done_) return;
   if (!response) {
-    // Whoever may not delete the key has probably not been allowed to create it.
+    // A user who may not delete the key was probably not allowed to create it either.
     const bool is_only_suspected = what_.uncertain && what_.create_revision == 0;
     if (is_only_suspected && response.error().code == Errc::permission_denied) {
       expect_refusal();

@@ -22,7 +22,7 @@ namespace conclave::session {
 // attempt whose answer was lost may have.
 struct Removed {
   bool found = false;
-  bool first_attempt = false;  // so no other request to delete it is under way
+  bool first_attempt = false;  // if true, no earlier delete request can still be in flight
 };
 
 using KeyRemovalAction = std::variant<SendTxn, StartWatch, StopWatch, Removed>;
@@ -37,7 +37,7 @@ using KeyRemovalAction = std::variant<SendTxn, StartWatch, StopWatch, Removed>;
 // so it cannot be another client's.
 class KeyRemoval {
  public:
-  // Longer than a member works on a write. Only a frozen member or network delivers one later.
+  // Longer than a member works on a write. Only a frozen member or network applies a write later.
   static constexpr Duration kStrayWatchTime = std::chrono::seconds(10);
 
   explicit KeyRemoval(RemoveKey what) : what_(std::move(what)) {}

@@ -13,7 +13,7 @@ namespace conclave::session {
 // The state of a claim's last commit: the user's transaction that also ends the hold.
 class LastCommit {
  public:
-  // A commit that is under way. It ends when both the release and the transaction have finished.
+  // A commit that is in flight. It ends when both the release and the transaction have finished.
   // The release may time out or lose its session first, but only the transaction's answer says
   // whether the write was applied.
   struct Pending {
