@@ -29,7 +29,7 @@ struct CoreOptions {
   Credentials credentials{};
   std::uint64_t seed = 0;  // seeds the backoff jitter
   // Called for each request that the store has carried out. May be empty.
-  std::function<void()> on_response{};
+  std::function<void()> on_answer{};
   ClientMonitor::Listener on_event{};
   std::string key_namespace{};
   MemberSync::Options sync{};  // its interval is 0 for a client that learns no endpoints

@@ -56,7 +56,7 @@ enum class ErrorReason : std::uint8_t {
   lease_exists,         // the id requested for a new lease is already in use
   too_many_operations,  // a transaction exceeds the store's limit
   // Authentication.
-  missing_permission,  // the user is logged in, but no role of the user allows the request
+  missing_right,       // the user is logged in, but no role of the user allows the request
   login_required,      // authentication is on, and the client has no user
   login_refused,       // the user is unknown, or the password is wrong
   token_invalid,       // the store does not know the token, or it has expired

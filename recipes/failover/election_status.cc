@@ -82,17 +82,17 @@ CandidateStatus status_outside_queue(const election::Entry& entry,
 std::vector<TermRecord> history_of(const election::History& history) {
   const auto shown =
       static_cast<std::ptrdiff_t>(std::min(history.terms.size(), election::History::kTermsMax));
-  std::vector<TermRecord> history(history.terms.end() - shown, history.terms.end());
-  for (TermRecord& term : history) {
+  std::vector<TermRecord> terms(history.terms.end() - shown, history.terms.end());
+  for (TermRecord& term : terms) {
     // A leader records the reason when its demotion begins, before the term has ended.
     if (term.ended_ms == 0) term.reason.clear();
   }
   // Trim overlapping terms, because a term's end is often noticed only after the next has begun.
-  for (std::size_t i = 1; i < history.size(); ++i) {
-    TermRecord& before = history[i - 1];
-    before.ended_ms = std::min(before.ended_ms, std::max(before.began_ms, history[i].began_ms));
+  for (std::size_t i = 1; i < terms.size(); ++i) {
+    TermRecord& before = terms[i - 1];
+    before.ended_ms = std::min(before.ended_ms, std::max(before.began_ms, terms[i].began_ms));
   }
-  return history;
+  return terms;
 }
 
 std::int64_t copies_in(const election::Snapshot& snapshot) {

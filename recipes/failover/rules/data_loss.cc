@@ -24,20 +24,20 @@ struct Evidence {
 // Returns nullopt if the service's position cannot show a loss.
 std::optional<Evidence> evidence_at(Occasion occasion, const History& history, const Entry& entry,
                                     const Entry& keeper, const Rank& position_at_promotion) {
-  const std::string& history = entry.provenance.history;
+  const std::string& history_id = entry.provenance.history;
   const Rank fallen_from = entry.has_fallen_position() ? entry.highest_position : Rank();
   switch (occasion) {
     case Occasion::re_election:
       // `keeper` may be ahead only by writes that a failover has abandoned. So the leader has lost
       // data only if it is below the position that it had at its promotion.
-      if (history.empty() || entry.led.is_renumbered) return std::nullopt;
-      return Evidence{position_at_promotion, keeper.provenance.history == history};
+      if (history_id.empty() || entry.led.is_renumbered) return std::nullopt;
+      return Evidence{position_at_promotion, keeper.provenance.history == history_id};
     case Occasion::election_within_lag: {
       // A partial loss is left to the check of max_lag. If the last term reset the numbering,
       // position 0 does not indicate a loss, and an empty service is out of sync anyway.
       const Term* last = history.last_promoted();
       const bool had_data = last != nullptr && last->has_ended() && history.leader_position() > 0;
-      if (history.empty() || !had_data || !last->new_history.empty()) return std::nullopt;
+      if (history_id.empty() || !had_data || !last->new_history.empty()) return std::nullopt;
       return Evidence{};
     }
     case Occasion::resume:

@@ -33,7 +33,7 @@ struct ClaimWait {
   std::chrono::milliseconds status_interval{5000};
   // Runs on the executor if the Claim is granted after the caller has stopped waiting. If this is
   // empty, the Claim is simply released.
-  std::function<void()> release_unused{};
+  std::function<void()> give_back_unused{};
 };
 
 // Returns how long a waiter may cache its read of a queue that has `keys` keys. A longer queue

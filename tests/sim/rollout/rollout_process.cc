@@ -485,7 +485,7 @@ void RolloutProcess::change_drain(DrainGoal goal) {
     stop_after_drain_ = goal == DrainGoal::drain && is_new ? present_stop() : "";
     if (!stop_after_drain_.empty()) simulation_.count("stopped during the drain");
     take(goal == DrainGoal::drain ? host().on_drained(ended, 0, lost)
-                                  : host().on_requeue(ended, 0, lost));
+                                  : host().on_put_back(ended, 0, lost));
   };
   const std::shared_ptr<DrainMachine> drainer = host().drainer(goal);
   if (goal == DrainGoal::drain) note_state_before_drain();

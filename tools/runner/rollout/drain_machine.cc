@@ -81,7 +81,7 @@ rollout::LocatedHost drained_host(const DrainMachine::Config& config) {
 }
 
 bool awaits_instances(DrainMachine::Goal goal) {
-  return goal == DrainMachine::Goal::put_back || goal == DrainMachine::Goal::requeue_now;
+  return goal == DrainMachine::Goal::put_back || goal == DrainMachine::Goal::put_back_now;
 }
 
 DrainSurvey::Wanted wanted_for(DrainMachine::Goal goal) {
@@ -560,7 +560,7 @@ bool DrainMachine::has_restarted(const KeyValue& instance) {
 
 void DrainMachine::wait_for(Instant now, const std::string& instance, bool is_overdue,
                             const char* trouble) {
-  if (config_.goal == Goal::requeue_now) {
+  if (config_.goal == Goal::put_back_now) {
     return end(Error{Errc::refused, "its instance " + instance + " is not up"});
   }
   if (is_overdue) {

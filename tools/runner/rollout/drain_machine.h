@@ -54,7 +54,7 @@ class DrainMachine {
     undo,      // ends the drain at once, and needs no permit
     keep,      // drains new instances, and rewrites drains that the store has lost; see keeper()
     // Ends the drain without a permit. It fails instead of waiting if an instance is not up.
-    requeue_now,
+    put_back_now,
   };
   using ListenersAt = std::function<std::set<std::string>(const std::string& address)>;
   struct Config {
@@ -183,7 +183,7 @@ class DrainMachine {
     return config_.goal == Goal::drain && config_.awaits_hand_over && !config_.has_begun;
   }
   bool needs_permit() const {
-    return config_.goal != Goal::undo && config_.goal != Goal::requeue_now;
+    return config_.goal != Goal::undo && config_.goal != Goal::put_back_now;
   }
 
   Config config_;

@@ -300,7 +300,7 @@ HostStep RolloutHostMachine::begin(const RolloutPermit& given, int signal) {
   run_.reboots_if_needed = options_.reboots_if_needed;
   is_permit_confirmed_ = true;
   plan_ = permit().plan;
-  was_reinstated_ = has_drained_ = has_tried_undo_ = has_requeued_ = false;
+  was_reinstated_ = has_drained_ = has_tried_undo_ = has_put_back_ = false;
   stop_.clear();
   options_.request.rechecked.reset();
   if (signal != 0) outcome_.emplace(Outcome{.signal = signal});
@@ -438,7 +438,7 @@ HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome
   }
   save_or_warn();
   if (run_.phase == RunPhase::checking) {
-    const bool would_wait = has_to_requeue() || options_.has_check || options_.has_settle_time;
+    const bool would_wait = has_to_put_back() || options_.has_check || options_.has_settle_time;
     if (late_signal_ == 0 || !would_wait) return Step::settle;
     return on_settled(Settled::interrupted, late_signal_, lost);
   }
@@ -479,7 +479,7 @@ HostStep RolloutHostMachine::on_reboot(Reboot reboot, int signal, bool lost) {
 }
 
 HostStep RolloutHostMachine::on_settled(Settled settled, int signal, bool lost) {
-  if (settled == Settled::yes && has_to_requeue()) return Step::put_back;
+  if (settled == Settled::yes && has_to_put_back()) return Step::put_back;
   run_.end_check(settled);
   outcome_.emplace(Outcome{.signal = signal});
   if (settled == Settled::check_cannot_run) {
@@ -490,10 +490,10 @@ HostStep RolloutHostMachine::on_settled(Settled settled, int signal, bool lost) 
   return end_work(lost);
 }
 
-HostStep RolloutHostMachine::on_requeue(const Result<void>& done, int signal, bool lost) {
+HostStep RolloutHostMachine::on_put_back(const Result<void>& done, int signal, bool lost) {
   outcome_.emplace(Outcome{.signal = signal});
   if (done) {
-    const bool is_first = !std::exchange(has_requeued_, true);
+    const bool is_first = !std::exchange(has_put_back_, true);
     run_.is_drained = run_.is_drained && drain_host().empty();
     run_.awaited.clear();
     const std::string instances = drainer_->instances();
@@ -574,7 +574,7 @@ HostStep RolloutHostMachine::on_recorded(const Result<void>& recorded, int signa
   const bool is_success = result.kind == RolloutResult::Kind::success;
   // A store that lacked the success may have been restored to a time when the host was drained.
   if (recorded && is_success && signal == 0 && keeper_ && keeper_->has_sent_result() &&
-      !drain_host().empty() && !std::exchange(has_requeued_, true)) {
+      !drain_host().empty() && !std::exchange(has_put_back_, true)) {
     return Step::undo_drain;
   }
   const bool is_over = recorded || recorded.error().code == Errc::not_held;
@@ -658,7 +658,7 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goa
       DrainMachine::Config{.rollout = options_.rollout,
                            .holder = permit().holder,
                            .host = drain_host(),
-                           .goal = ends_left_drain_ ? DrainMachine::Goal::requeue_now : goal,
+                           .goal = ends_left_drain_ ? DrainMachine::Goal::put_back_now : goal,
                            .drain_time = waits ? Duration(options_.drain_time) : Duration(),
                            .is_proven = options_.has_check && !scope.is_off,
                            .awaits_hand_over = waits,
@@ -675,7 +675,7 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goa
                            .own_hosts = options_.own_hosts,
                            .is_host_foreign = options_.is_drain_host_foreign,
                            .listeners_at = options_.listeners_at,
-                           .is_in_service = has_requeued_});
+                           .is_in_service = has_put_back_});
   return drainer_;
 }
 

@@ -78,7 +78,7 @@ class RolloutHostMachine {
     drain,           // on_drained(): run drainer(), while a keeper keeps the permit
     run_command,     // on_command_end(): run COMMAND, while a keeper keeps the permit
     settle,          // on_settled(): wait for --until or --settle, while keeping the permit
-    put_back,        // on_requeue(): run drainer(), while a keeper keeps the permit
+    put_back,        // on_put_back(): run drainer(), while a keeper keeps the permit
     undo_drain,      // on_drain_undone(): run drainer()
     recheck,         // on_rechecked(): run --until once
     record,          // on_recorded(): run keeper() with the goal `record`
@@ -112,7 +112,7 @@ class RolloutHostMachine {
   Step on_command_end(const CommandEnd& end, const Outcome& outcome, bool lost,
                       std::string_view output = {}, const std::vector<std::string>& warnings = {});
   Step on_settled(Settled settled, int signal, bool lost);
-  Step on_requeue(const Result<void>& done, int signal, bool lost);
+  Step on_put_back(const Result<void>& done, int signal, bool lost);
   Step on_drain_undone(const Result<void>& done, int signal);
   // `failure` says why --until or --only-if has failed, and is empty if that command has passed.
   Step on_rechecked(std::string failure, int signal);
@@ -167,7 +167,7 @@ class RolloutHostMachine {
   std::string why_not_to_begin(bool has_checkpoint) const;
   bool may_owe_recheck() const;
   bool has_left_drain() const;
-  bool has_to_requeue() const { return !drain_host().empty() || !run_.awaited.empty(); }
+  bool has_to_put_back() const { return !drain_host().empty() || !run_.awaited.empty(); }
   Result<bool> has_checkpoint() const;
   void save_or_warn();
   void tell_of_drain();
@@ -207,7 +207,7 @@ class RolloutHostMachine {
   bool has_tried_undo_ = false;
   bool has_checked_left_drain_ = false;
   bool ends_left_drain_ = false;  // true if the current `undo_drain` ends an earlier run's drain
-  bool has_requeued_ = false;
+  bool has_put_back_ = false;
   bool has_worked_ = false;
   bool was_lost_ = false;  // true if the permit was lost during the work
   // How the process will exit. Once this is set, the process only records the result, and exits.

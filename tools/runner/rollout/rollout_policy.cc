@@ -477,7 +477,7 @@ class RolloutPolicy {
     const int signal = supervisor_.interruptible(change, lost);
     if (undoes) return decider_.on_drain_undone(ended, signal);
     return goal == DrainGoal::drain ? decider_.on_drained(ended, signal, lost.stop_requested())
-                                    : decider_.on_requeue(ended, signal, lost.stop_requested());
+                                    : decider_.on_put_back(ended, signal, lost.stop_requested());
   }
 
   // If the survey fails, the host goes ahead, as it does before a reboot.
