@@ -16,8 +16,8 @@ from ._errors import Closed, Error, InvalidArgument, Unavailable
 from ._flag import Flag, Stop, blocking, blocking_loop, check_stop, run_blocking
 from ._link import Link
 
-# The keys are in a hash trie of dictionaries, which are never changed. An update copies one path
-# and shares the rest, so neither it nor a comparison of two views looks at the unchanged keys.
+# The keys are in a hash trie of immutable dictionaries. An update copies one path and shares the
+# rest, so updating a view or comparing two views never visits the unchanged keys.
 _Trie = dict[Any, Any]
 _Updates = list[tuple[int, str, bytes | None]]  # hash, key, and value or None
 _SHIFTS = (0, 4, 8, 12)
@@ -352,7 +352,7 @@ class Cache:
     async def __aenter__(self) -> Cache:
         if not self._in_background:
             await self._next_async(None)
-            # After a fork, the view may be very old.
+            # After a fork, the inherited view may be very old, so wait for the first response.
             await self._follow().answered.wait_async(stop=self._stop)
         return self
 
@@ -411,8 +411,8 @@ class Cache:
         with fork_lock():
             if not self._follower or self._follower is former:
                 view = former.view._stale() if former and is_same_cluster else View()
-                # In an outage, a server that forks for each request must not wait in each one.
-                # A follower of an earlier ancestor stopped at that fork, and may be very old.
+                # In an outage, a server that forks per request must not wait in every worker. Trust
+                # only the parent's follower, as an earlier ancestor's may be very old.
                 parents = former if former and former.pid == os.getppid() else None
                 is_outage = parents and parents.answered and not parents.view.current
                 is_known = is_outage and time.monotonic() < _forked_at + _OUTAGE_MEMORY_S

@@ -38,7 +38,7 @@ _to_json = json.JSONEncoder(ensure_ascii=False).encode
 
 _fork_locks: dict[int, threading.RLock] = {}
 _children: set[Child] = set()
-# Each is called on a child's thread, with the answer to a write, before the writer gets that.
+# Called on a Child's thread with the response to each write, before the writer gets the response.
 write_listeners: set[Callable[[Child, Message], None]] = set()
 
 
@@ -95,9 +95,9 @@ class Ticket:
         self.levels: set[object] = set()  # of a reentrant lock
         self.if_abandoned: tuple[str, ...] = ()  # the outcome and the reason of its release
         self.ends: Ticket | None = None  # of a release
-        # For a registration. It gets the new state, or None if the child has ended.
+        # A registration's callback. It gets the new state, or None if the child has exited.
         self.on_state: Callable[[Message | None], None] | None = None
-        # For a member of a group: whether each shard is wanted, by its number, fence and key.
+        # For a member of a shard group: maps (number, fence, key) to whether to release that shard.
         self.shards: dict[tuple[int, int, str], bool] = {}
         self.on_change: Callable[[], None] = lambda: None  # also for the answer and the loss
         self.kill_subprocesses: Callable[[], bool] = lambda: False  # says whether there were any
@@ -121,7 +121,7 @@ class Ticket:
         self.loss = message
         if not (self.is_released or self.is_interrupted):
             self.is_interrupted = self.kill_subprocesses()
-        # Whoever wakes for one of the flags must find the other one set too.
+        # A thread that wakes for either flag must find the other flag set too.
         self.lost._is_set = self.over._is_set = True
         self.lost._set()
         self.over._set()
@@ -153,11 +153,11 @@ class Child:
         self._silence_max_ns = _START_TIMEOUT_NS
         self._program = command[0]
         self.environment = environment
-        # For finalizers. The thread looks at these at least once a second.
+        # Finalizers set the next two fields. The thread checks them at least once a second.
         self.abandoned: collections.deque[Ticket] = collections.deque()
         self.is_unused = False
         self.failure: tuple[str, ...] = ()  # for the tasks that are held when it is closed
-        # By the name of a view: what the next child needs in an outage, and how many use the view.
+        # By view name: the data that the next child needs in an outage, and the number of users.
         self.copies: dict[str, Message] = {}
         self.view_users: dict[str, int] = {}
         self.copied_views: set[str] = set()  # those of which this child sends copies
@@ -170,7 +170,7 @@ class Child:
             self._woken, self._wake = self._pipe()
             self._output, stdout = self._pipe()
             self._errors, stderr = self._pipe()
-            # In a session of its own, the terminal's Ctrl-C and Ctrl-Z do not reach it.
+            # The child gets its own session, so the terminal's Ctrl-C and Ctrl-Z do not reach it.
             self._process: subprocess.Popen[bytes] = _OwnPopen(
                 command,
                 env=environment,
@@ -415,7 +415,7 @@ class Child:
         self._take_requests()
         self._own(self._input)  # Once it is closed, the child releases everything.
         self._write()
-        # The clock is read first, so that a pause of this thread expires nothing.
+        # Read the clock before the pipe, so that a pause of this thread expires no hold.
         now_ns = _now_ns()
         is_silent = now_ns - self._heard_ns > self._silence_max_ns
         is_overdue = bool(self._holds) and now_ns >= self._valid_until_ns
@@ -473,8 +473,8 @@ class Child:
                 *lines, self._received = self._received.split(b"\n")
                 for line in lines:
                     self._handle(line)
-            # A short read has emptied the pipe. Another would hand the GIL to a caller that has
-            # just got its answer, and catch_up() would then have to wait for this thread.
+            # A short read has emptied the pipe. Reading again would hand the GIL to a caller that
+            # has just got its response, and catch_up() would then wait for this thread.
             if count < 32768 and not is_thorough:
                 break
         return count
@@ -568,7 +568,7 @@ def _reap_at_end_of_worker() -> None:
                 if not child._holds and not child._registrations:
                     child.close()
 
-    # A worker skips atexit, and runs only these finalizers.
+    # A multiprocessing worker skips atexit, and runs only multiprocessing's own finalizers.
     util = sys.modules.get("multiprocessing.util")
     if util and sys.modules["multiprocessing"].parent_process():
         util.Finalize(None, close_idle_children, exitpriority=-100)

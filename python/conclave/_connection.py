@@ -55,7 +55,7 @@ def connect(
         endpoints = ",".join(endpoints)
     if endpoints == "":
         raise InvalidArgument("endpoints names no address")
-    # Variables keep the password out of the list of processes.
+    # Pass the settings in the environment, so that `ps` does not show the password.
     texts = {"ENDPOINTS": endpoints, "NAMESPACE": namespace, "USER": user, "PASSWORD": password}
     for name, text in texts.items():
         if text is not None:
@@ -344,7 +344,7 @@ class Connection(Transactions):
         try:
             await self._link.call_async(request, stop=stop)
         except Timeout:
-            # A watch is also silent in an outage, and before it has caught up.
+            # Compare the keys, because a watch is also silent in an outage or while it lags.
             if await self.read_prefix_async(listing.prefix) == listing:
                 raise
 

@@ -23,7 +23,7 @@ class LeaderView(NamedTuple):
     leader: Leader | None
     state: bytes | None  # what this leader has published in this term
     current: bool  # False from several seconds into an outage, and while the cluster refuses
-    # Why it is not current. In a current view, it names the missing right to read the state.
+    # Why the view is not current, or else the missing permission to read the state.
     problem: str | None
 
 
@@ -56,7 +56,7 @@ class Terms:
     def __iter__(self) -> Iterator[Term]:
         with suppress(Closed):
             while True:
-                # Lost also comes if somebody has deleted the waiting candidate's key.
+                # Lost is also raised if somebody has deleted the waiting candidate's key.
                 with suppress(Lost), self._campaign as term:
                     yield term
 

@@ -89,7 +89,7 @@ def is_stop(error: BaseException | None) -> bool:
 
 # The operations that must never be sent twice.
 WRITES = ("put", "delete", "commit", "commit_and_release", "publish", "add_tasks", "retry_tasks")
-# These wait for nobody, so their time-out means an outage.
+# These operations wait for no other client, so their timeout means an outage.
 _PROMPT = ("get", "read", "locks", "break", "set_limit", "sync_cache")
 
 _BY_CODE: dict[str, type[Error]] = {
@@ -100,7 +100,7 @@ _BY_CODE: dict[str, type[Error]] = {
     "unknown_outcome": UnknownOutcome,
     "permission_denied": PermissionDenied,
     "invalid_argument": InvalidArgument,
-    # The package makes these itself, when the child process has ended.
+    # The package generates the following codes itself, when the child process has ended.
     "child_ended": Unavailable,
     "program": ProgramError,
     "settings": InvalidArgument,

@@ -19,7 +19,7 @@ _STOP_POLL_S = 0.025
 _PAUSE_MAX_S = 86400  # poll() refuses 25 days.
 
 
-# It is emptied afterwards, because a signal handler may have copied the context for a new task.
+# run_blocking() empties the value on return, as a signal handler may have copied the context.
 _blocking_call: ContextVar[object] = ContextVar("blocking_call")
 
 
@@ -151,7 +151,7 @@ class Flag:
         pid, closing, is_open = os.getpid(), threading.RLock(), True
 
         def wake() -> None:
-            # Once the descriptor is closed, as it may be after a fork, its number is another's.
+            # After a fork or a close, the descriptor's number may belong to another file.
             if pid == os.getpid():
                 with closing:
                     if is_open:

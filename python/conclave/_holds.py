@@ -48,7 +48,7 @@ class Hold(Transactions):
         return f"<conclave: {self._ticket.subject}>"
 
     def __del__(self) -> None:
-        # Ctrl-C can strike after the grant, at places from which nobody would call release().
+        # Ctrl-C can arrive just after the grant, before any code that would call release().
         if self._is_scoped and not self._ticket.is_released and "error" not in self._ticket.answer:
             self._ticket.child.abandoned.append(self._ticket)
 
@@ -77,7 +77,7 @@ class Hold(Transactions):
         self.check()
         child = self._ticket.child
         child.send(child.ticket(), {"op": "heartbeat", "of": self._ticket.id})
-        # The caller may go on to C code that holds the GIL.
+        # Send the heartbeat now, because the caller may next run C code that holds the GIL.
         child.flush()
 
     def release_async(self) -> Coroutine[None, None, None]:
@@ -125,7 +125,7 @@ class Hold(Transactions):
             held.child.send(ticket, request)
             return ticket
         finally:
-            # This ends the hold if the child refuses the request. Otherwise it finds nothing to do.
+            # End the hold even if the child refuses the commit. Otherwise this release is a no-op.
             held.child.release(held, *self._after_refused_commit)
 
     async def _ask_async(self, request: Message, like: str = "") -> Message:
@@ -144,8 +144,8 @@ class Hold(Transactions):
         try:
             return answer_of(ticket, op)
         except Lost as error:
-            # The write can learn of the loss before the child's watch does. It releases nothing,
-            # because a broken hold must go on keeping waiters out.
+            # The write may detect the loss before the child's watch does. Do not release here,
+            # because a hold that was broken by force must keep blocking the waiters.
             if self.held:
                 self._ticket.lose(f"lost {self._ticket.subject}: {error}")
             raise
@@ -316,7 +316,7 @@ class Block[H: Hold]:
             # The garbage collector closes a coroutine whose loop has ended, so nothing can await.
             self.hold._send_release()
             return
-        # A task counts its cancellations, so that none from elsewhere is lost.
+        # Use the task's count of cancellations, so as not to swallow one from other code.
         task = cast("asyncio.Task[Any]", self.owner)
         others = task.uncancel() - self.cancels[0] if self.cancels else 1
         try:
@@ -326,8 +326,8 @@ class Block[H: Hold]:
                 raise
 
 
-# A web framework may enter a request's block on a pooled thread, and then use that thread for other
-# requests. Those have other contexts, and so do not count as the block's owner.
+# A web framework may enter a request's block on a pooled thread, and then reuse the thread for
+# other requests. Those requests have other contexts, so they do not count as the block's owner.
 _entered: ContextVar[tuple[weakref.ref[Block[Any]], ...]] = ContextVar("entered", default=())
 
 # What each task of asyncio holds or waits for.
@@ -529,7 +529,7 @@ class Contender[H: Hold]:
 
     def _remember(self, hold: H, owner: object) -> H:
         for earlier, its_owner in self._acquired.copy().items():
-            # While an ended hold is listed, its owner's release() cannot take another's hold.
+            # Keep other owners' ended holds, so that their release() cannot take a wrong hold.
             if earlier._is_given_back and (its_owner == owner or _has_ended(its_owner)):
                 self._acquired.pop(earlier, None)
         self._acquired[hold] = owner
@@ -574,8 +574,8 @@ class Contender[H: Hold]:
         await self._leave(_statement(), _caller()).leave_async(error)
 
     def _leave(self, statement: object, owner: object) -> Block[H]:
-        # A generator can be resumed by another thread or task, so the `with` statement decides.
-        # ExitStack has none.
+        # Another thread or task may resume a generator, so match the `with` statement first.
+        # ExitStack has no such statement, so fall back to the owner.
         while True:
             newest_first = self._blocks[::-1]
             candidates = itertools.chain(

@@ -74,7 +74,7 @@ class Link:
     ) -> None:
         self._command = command
         self._environment = environment
-        # The last `set_endpoints`. As a variable, the list would turn the settings file off.
+        # The last `set_endpoints` request. CONCLAVE_ENDPOINTS would disable the settings file.
         self._change = change
         self._child: Child | None = None
         self.is_closed = False
@@ -97,7 +97,7 @@ class Link:
         return Link, (self._command, used._environment, used._change)
 
     def __del__(self) -> None:
-        # A hold that its user has dropped is still held, so it keeps this object alive.
+        # This does not run while a hold is held, because the hold's ticket refers to the Link.
         if self._child:
             self._child.is_unused = True
 

@@ -76,8 +76,8 @@ class _Level(HeldLock):
         return self._send_guarded(commit_request(changes, None, None))
 
 
-# The reentrant locks of a process and a thread or task, by connection and name. A context is copied
-# for child tasks, and a pooled thread has a new one for each request, so both have to match.
+# The reentrant locks that a thread or task holds, by connection and name. Child tasks copy the
+# context, and a pooled thread gets a new one per request, so context and owner must both match.
 _Tickets = weakref.WeakValueDictionary[object, Ticket]
 _owned: ContextVar[tuple[object, _Tickets]] = ContextVar("owned")
 
@@ -100,7 +100,7 @@ class ReentrantLock(Lock):
     ) -> HeldLock:
         tickets = _tickets_of(owner)
         if ticket := tickets.get((self._link, self._subject)):
-            # It counts itself first, because another thread may be releasing the last level.
+            # Add the new level first, because another thread may be releasing the last level.
             level = _Level(ticket, self._subject)
             level._request, level._queues = self._request, self._queues
             if len(ticket.levels) > 1 and level.held:

@@ -12,8 +12,8 @@ log = logging.getLogger("conclave")
 
 Listener = Callable[[str, str], object]
 
-# A process that is forked in the middle of a line would find its standard error locked for good.
-# So a fork waits for that line, but only briefly, because a handler may block.
+# If a fork happens while a line is being logged, the new process finds stderr locked forever. So a
+# fork waits for the line, but only briefly, because a handler may block.
 _line_lock = threading.RLock()
 _FORK_WAIT_S = 0.2
 
@@ -106,8 +106,8 @@ class LogQueue:
             self.tell_listeners(event["kind"], event["message"])
         level = _LEVELS.get(event["kind"], logging.INFO)
         self._dropped += event.get("dropped", 0)
-        # Without a handler, Python would print the warnings among the events to standard error.
-        # Only a refusal belongs there, because it lasts until a person acts.
+        # Without a handler, Python prints events of level WARNING to stderr. Only a refusal should
+        # be printed there, because a refusal lasts until an operator acts.
         is_wanted = log.hasHandlers() or event["kind"] == "refused"
         # Logger.isEnabledFor() is avoided, because it takes a lock that the application may hold.
         if not is_wanted or level < log.getEffectiveLevel():
@@ -157,7 +157,7 @@ class LogQueue:
                         log.exception("a listener has failed")
                     continue
                 level, message, extra = self._events.popleft()
-                # Python's exit waits for this thread, and an outage brings events without end.
+                # Drop events at exit: Python waits for this thread, and outages log endlessly.
                 if threading.main_thread().is_alive():
                     with _line_lock:
                         log.log(level, "%s", message, extra=extra)

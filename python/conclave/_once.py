@@ -8,7 +8,7 @@ from ._errors import Closed, Lost, Stopped, Unavailable, is_stop
 from ._holds import Contender, Fenced, finished
 from ._monitoring import log
 
-# After a failed run, this gives a standby on another machine the first chance.
+# The pause after a failed run, so that a standby on another host gets the first chance.
 _PAUSE_S = 0.2
 
 

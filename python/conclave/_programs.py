@@ -28,7 +28,7 @@ def find(name: str, given: str | os.PathLike[str] | None = None) -> str:
 
 
 def _become(name: str) -> None:
-    # Python ignores these, and the user's commands would inherit that.
+    # Python ignores these signals, and the user's commands would inherit that setting.
     for number in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(number, signal.SIG_DFL)
     os.execv(os.path.join(os.path.dirname(__file__), "bin", name), [name, *sys.argv[1:]])

@@ -17,11 +17,11 @@ Status = Literal["starting", "up", "draining", "down"]
 Guard = dict[str, tuple[int, ...]]
 
 _RESTART_PAUSE_S = 1.0
-# How long, and how often, a worker that leaves looks whether another has taken its instance over.
+# How long, and how often, a leaving worker checks whether another worker took over its instance.
 _TAKEOVER_WAIT_S = 0.25
 _TAKEOVER_POLL_S = 0.01
-# Workers that leave together pass the instance among themselves before one of them keeps it. So a
-# takeover spares a worker its drain only when the takeover has lasted this long.
+# Workers that leave together pass the instance back and forth before one of them keeps it. So a
+# worker skips its drain only after another worker has kept the instance for this long.
 _TAKEOVER_SETTLE_S = 0.1
 
 
@@ -36,7 +36,7 @@ class _Announced(NamedTuple):
 
 
 class Instance(_Announced):
-    # As `if_revision`, it lets commit() write only while the instance has stayed registered since.
+    # Pass this to commit() as `if_revision`, to write only if the instance has stayed registered.
     guard: Guard
 
     def __hash__(self) -> int:

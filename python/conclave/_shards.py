@@ -82,7 +82,7 @@ class Shards:
                 yield kept.copy()
             if is_over:
                 return
-            # The body of the loop has seen a list without these, and has stopped working on them.
+            # The loop's body has seen a list without the wanted shards, so they can be released.
             for id, shard in known.items():
                 if wanted[id] and not shard._is_given_back:
                     shard._is_given_back = True

@@ -20,17 +20,17 @@ from typing import Any
 from ._child import Ticket, fork_lock
 from ._errors import Lost
 
-# These start in whichever thread first needs them, and serve all threads. The child has this list
-# of command lines too.
+# The command lines of helper processes, which serve all threads but are started by just one.
+# `conclave pipe` has the same list.
 _HELPERS = (b".resource_tracker import main", b".forkserver import main", b"\0pipe\0--ttl=")
-# The same holds for processes whose function is from one of these modules.
+# Processes whose target function is from one of these modules also serve all threads.
 _POOLS = (
     "multiprocessing.pool",
     "multiprocessing.managers",
     ".futures.process",
     "process_executor",
 )
-# The child keeps its mark in RLIMIT_LOCKS, for which Python has no name, or else in the other.
+# The child marks processes in RLIMIT_LOCKS (10; unnamed in Python), or else in RLIMIT_RTTIME.
 _MARKED_LIMITS = (10, resource.RLIMIT_RTTIME)
 
 _guards: weakref.WeakKeyDictionary[Ticket, _Guard] = weakref.WeakKeyDictionary()

@@ -28,9 +28,9 @@ from ._link import Link, answer_of, milliseconds
 AddOutcome = Literal["added", "already_queued", "recently_done"]
 NewTasks = Mapping[str, str | bytes] | Iterable[str | tuple[str, str | bytes]]
 
-# This keeps a request below the limit of a line, and short enough not to delay the renewals.
+# Keeps a request below the pipe's line limit, and small enough not to delay lease renewals.
 _BATCH_MAX_BYTES = 1 << 18
-# The queue keeps this much of a reason.
+# The queue stores at most this many bytes of a failure's reason.
 _REASON_MAX_BYTES = 1000
 _PATH_MAX_BYTES = 300
 
@@ -68,7 +68,7 @@ def failure_of(error: BaseException | None) -> str:
         return ""
     text = "".join(traceback.format_exception_only(type(error), error)).strip()
     place = _place_of(list(traceback.walk_tb(error.__traceback__)))
-    # A long message is cut, so that it does not push the place out.
+    # Truncate a long message, so that the file name and line number still fit.
     kept = text.encode(errors="backslashreplace")[: _REASON_MAX_BYTES - len(place.encode())]
     return kept.decode(errors="ignore") + place
 

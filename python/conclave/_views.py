@@ -15,7 +15,7 @@ _CLOSED = "the view was closed"
 
 def _name_of(view: Message) -> str:
     try:
-        # Fields that mean the same view to the child must give the same name.
+        # Normalize the fields, so that views which the child treats as equal get the same name.
         fields = json.loads(json.dumps({"keep_missing_ms": 60_000, **view}))
         return json.dumps(fields, sort_keys=True)
     except (TypeError, ValueError) as error:

@@ -14,13 +14,13 @@ from ._connection import Connection, connect
 from ._errors import ProgramError
 from ._link import Link, all_links
 
-# With these, a test could log in with real credentials, or reach a real cluster.
+# These variables could make a test log in with real credentials, or reach a real cluster.
 SETTINGS = tuple(
     f"CONCLAVE_{name}"
     for name in ("ENDPOINTS", "CACERT", "CERT", "KEY", "USER", "PASSWORD", "PASSWORD_FILE")
 )
 
-# The machine's settings file is about another cluster.
+# Disables the host's settings file, which describes another cluster.
 _NO_FILE = {"CONCLAVE_SETTINGS_FILE": os.devnull}
 
 _START_TIMEOUT_S = 60
@@ -35,7 +35,7 @@ class Server:
         self._program = _programs.find("conclaved", program)
         self._process: subprocess.Popen[bytes] | None = None
         self._folder = tempfile.TemporaryDirectory(prefix="conclave-")
-        # While this socket is bound, the system gives the port to nobody else who asks for any.
+        # While this socket is bound, the kernel does not assign the port to another process.
         self._reservation = socket.socket()
         self._reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         self._reservation.bind(("127.0.0.1", 0))

@@ -54,7 +54,7 @@ bool is_among(const std::vector<InstanceName>& also, const EntryName& name) {
   return std::ranges::contains(also, InstanceName{name.service, name.id});
 }
 
-// Selects either the instances on a host that stand for an election's leader, or the others.
+// Selects the instances on a host: the election entries if `leaders` is true, or else the others.
 KeyTest is_on_host(const std::vector<InstanceName>& also, bool leaders) {
   return [&also, leaders](const EntryName& name, const KeyValue& kv, const std::string& at) {
     return name.kind == EntryName::Kind::instance && is_election_entry(name, kv) == leaders &&
@@ -90,8 +90,8 @@ Result<std::vector<InstanceName>> edit_overrides(Store& store, const KeyTest& is
   return names;
 }
 
-// Applies `edit` to the overrides of the instances at `host` that only the bridges still list, and
-// adds them to `names`. An override of an election's entry would also hide the next leader.
+// Applies `edit` to the overrides of the missing instances at `host`, and adds them to `names`.
+// Skips an election's entry, because its override would also hide the next leader.
 Result<void> edit_missing(Store& store, const std::string& host, const OverrideEdit& edit,
                           const std::vector<InstanceName>& also, std::vector<InstanceName>& names) {
   const registry::BridgeReport report = registry::read_bridge_reports(store);

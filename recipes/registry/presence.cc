@@ -26,7 +26,7 @@ std::string Presence::encode(std::uint64_t cluster_id, LeaseId lease) const {
   fields.set("size", size);
   fields.set("newest", newest);
   fields.set("home", home_text(cluster_id, lease));
-  // Release 0.11 reports every key of a service that is neither an instance nor an override.
+  // Make the record a valid override, because release 0.11 reports unknown keys as unreadable.
   return fields.encode() + "reason=a presence record, which overrides nothing\nweight=100\n";
 }
 

@@ -7,9 +7,9 @@
 
 #include "conclave/registry/entries.h"
 
-// An instance's key ends with its process, and so cannot say that the instance is lost. Its
-// presence record can: it is on a lease of a day, and only a drain removes it earlier. KEYS.md has
-// the format. All functions are pure.
+// An instance's key expires when its process dies, so the key cannot show that the instance is
+// lost. Each instance therefore also has a presence record, with a lease of one day. Only a drain
+// removes the record earlier. KEYS.md has the format. All functions are pure.
 namespace conclave::registry {
 
 struct Presence {
@@ -17,8 +17,8 @@ struct Presence {
   std::int64_t size = 0;    // how many instances of the service it has last counted; 0: unknown
   std::int64_t newest = 0;  // the create revision of the newest of them
 
-  // The record is valid only in this cluster, and on this lease. So neither a backup nor a mirror
-  // brings along instances that then seem lost.
+  // The record is valid only in this cluster and with this lease. Otherwise the instances in a
+  // restored backup or a mirror would appear to be lost.
   std::string encode(std::uint64_t cluster_id, LeaseId lease) const;
   static Presence of(const KeyValue& record);
 };
@@ -29,26 +29,26 @@ struct LostInstance {
   std::string host{};  // the name of its host if that is known, or else the host of its address
 };
 
-// What the keys of one service say about its losses.
+// Works out from the keys of one service which of its instances are lost.
 struct Census {
   // `keys` are sorted, and must outlive the census.
   Census(std::span<const KeyValue* const> keys, std::uint64_t cluster_id);
 
-  // A vanished instance is lost until the service has the size in its record, or `former_size`.
+  // A vanished instance is lost until the service regains the size in `record`, or `former_size`.
   bool is_lost(const KeyValue& record) const;
   std::vector<LostInstance> lost() const;
-  // Whether the record of a vanished instance is of no more use. The others need the oldest.
+  // Whether a vanished instance's record can be deleted. The oldest record is deleted last.
   bool is_obsolete(const KeyValue& record) const {
     return is_agreed && !is_lost(record) && (&record != oldest || vanished.size() == 1);
   }
 
   std::int64_t size = 0;    // the instances that are registered, and not draining
   std::int64_t newest = 0;  // as in Presence
-  // The records of instances that are not registered, and that no override has taken out.
+  // The records of instances that are neither registered nor disabled by an override.
   std::vector<const KeyValue*> vanished{};
   const KeyValue* oldest = nullptr;  // of those
   std::int64_t former_size = 0;      // before its instance vanished
-  // False if a registered instance has not counted the present ones. It may be dead already, and
+  // False if a registered instance's count is out of date. That instance may be dead already, and
   // may have counted both a vanished instance and its replacement.
   bool is_agreed = true;
 };

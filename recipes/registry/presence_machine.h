@@ -16,19 +16,19 @@
 
 namespace conclave::registry {
 
-// Keeps the presence record of one instance. After each change of the service, it counts the
-// instances and notes that size in the record. A dead instance counts no more, so its record has
-// the size that the service should return to. No failure here delays the registration.
+// Maintains one instance's presence record. After each change to the service, it stores the number
+// of instances in the record. A dead instance stops updating its record, which thus keeps the size
+// that the service should regain. No failure here delays the registration.
 class PresenceMachine {
  public:
-  // The lease's id follows from the key, so that a process that keeps crashing leaves only one.
+  // The lease id is derived from the key, so that a crash loop does not leak leases.
   PresenceMachine(const Instance& instance, std::string key_namespace, std::uint64_t seed)
       : key_(presence_key(instance.service, instance.id)),
         prefix_(service_prefix(instance.service)),
         lease_(static_cast<LeaseId>(digest_of(key_namespace.append(key_)) >> 1 | 1)),
         random_(seed) {}
 
-  // Without an incarnation, the machine pauses and leaves the record as it is.
+  // Keeps the record current. An empty `incarnation` pauses the updates, but keeps the record.
   void keep(Instant now, const Instance& instance, const Origin& origin, Incarnation incarnation) {
     std::string location = encode_location(instance, origin);
     if (is_refused_ || (incarnation == incarnation_ && location == wanted_.instance)) return;
@@ -136,7 +136,7 @@ class PresenceMachine {
     actions_.emplace_back(machine::StartWatch{
         .watch = {prefix_, prefix_end(prefix_), /*start_revision=*/read.revision + 1}});
   }
-  // Its requests get no second attempt: whoever counts next sends them again.
+  // Failed requests are not retried here, because the next instance that counts repeats them.
   void count_and_tidy(Instant now, const std::vector<KeyValue>& kvs) {
     std::vector<const KeyValue*> keys;
     keys.reserve(kvs.size());
@@ -147,7 +147,7 @@ class PresenceMachine {
       if (census.is_obsolete(*record)) {
         actions_.emplace_back(machine::SendRevoke{record->lease, deadline});
       } else if (Presence presence = Presence::of(*record); presence.size == 0) {
-        // It has died before its first count. Without a size, no replacement would end the loss.
+        // The instance died before its first count. Give it a size, or it would stay lost.
         presence.size = census.former_size;
         const Put put{record->key, presence.encode(cluster_id_, record->lease), record->lease};
         actions_.emplace_back(
@@ -157,8 +157,8 @@ class PresenceMachine {
     wanted_.size = std::min(census.size, usual_size(now, census.size));
     wanted_.newest = census.newest;
   }
-  // A replacement may start before its predecessor is killed, so growth counts only when it has
-  // lasted. Instances that start together count each other at once, as does one that restarts.
+  // A replacement may start before its predecessor is killed, so growth counts only after a delay.
+  // A new instance has almost no delay, so instances that start together count each other.
   std::int64_t usual_size(Instant now, std::int64_t size) {
     const Duration needed = size > usual_ ? std::min(kSurge, (now - began_at_) / 2) : kRestart;
     if (std::exchange(trend_, size <=> usual_) != (size <=> usual_)) usual_at_ = now + needed;

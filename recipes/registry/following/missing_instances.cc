@@ -26,8 +26,8 @@ void MissingInstances::one_has_left() {
 }
 
 void MissingInstances::note_view(const std::string& id, Instant now) {
-  // Leases that one fault ends expire within a TTL of each other, so an instance that was dropped
-  // earlier has died of another cause. A key does not tell its TTL, and this is the default.
+  // One fault makes leases expire within one TTL of each other, so an instance that was dropped
+  // earlier died of another cause. A key does not show its TTL, so we assume the default.
   constexpr Duration kRevivalTime = std::chrono::seconds(10);
   const auto found = by_id_.find(id);
   if (found == by_id_.end()) return;

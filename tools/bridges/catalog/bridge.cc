@@ -22,25 +22,25 @@ namespace {
 
 constexpr Duration kCutOffWait = std::chrono::seconds(2);
 
-// Serves a Catalog over HTTP, and keeps the blocking queries until their answer changes.
+// Serves a Catalog over HTTP, and holds each blocking query until its response changes.
 //
-// While the bridge is cut off from the store, a query waits only briefly, and each answer closes
-// its connection. A client that has several bridges behind one address then ends up at another one.
+// While the cluster is unreachable, queries block only briefly, and each response closes its
+// connection. A client with several bridges behind one address then reconnects to another bridge.
 //
-// Threads: every call on the server's thread. Stop the server before destroying this.
+// Call all methods on the server's thread. Stop the server before destroying the Bridge.
 class Bridge {
  public:
   Bridge(CatalogOptions options, const http::OperatorLog& log)
       : catalog_(std::move(options)), refusals_(log.warn) {}
 
-  // Before the first view the answer is 503, on which gateways keep what they have.
+  // Responds with 503 until the first view arrives. Gateways then keep their current instances.
   void handle(const http::Request& request, const http::Reply& reply) {
     Result<Query, http::Response> query = read_query(request, catalog_.options().datacenter);
     if (!query) {
       refusals_.add(BootClock::now(), request, query.error());
       return reply.send(std::move(query).error());
     }
-    // Spring's health page asks for the services, and the copy on disk comes within a second.
+    // Spring's health page lists the services. Wait, as the cache file loads within a second.
     const bool awaits_view = !catalog_.has_view() && query->route == Route::services;
     if (awaits_view) query->wait = kCutOffWait;
     if (!awaits_view && (!catalog_.has_view() || !catalog_.is_current(*query)))
@@ -50,12 +50,12 @@ class Bridge {
     reply.after(is_cut_off_ ? std::min(query->wait, kCutOffWait) : query->wait, [this, key] {
       if (const auto due = waiters_.extract(key)) answer(due.mapped().query, due.mapped().reply);
     });
-    // From now on any change counts, also if the client's index is a higher one of another bridge.
+    // Wake on any later change, even if the client has a higher index from another bridge.
     query->index = catalog_.index_of(*query);
     waiters_.emplace(key, Waiter{*std::move(query), reply});
   }
 
-  // The view may be the same as before.
+  // Updates the view, which may be unchanged, and the outage status. Wakes the affected queries.
   void show(std::shared_ptr<const DirectoryView> view, const DirectoryStatus& status) {
     outage_ = status.problem || !status.live ? std::optional(status.age) : std::nullopt;
     const bool is_first = !catalog_.has_view();
@@ -71,8 +71,8 @@ class Bridge {
     Query query;
     http::Reply reply;
   };
-  // The service that it asks about, if only one, and its number. So a change finds its waiters
-  // without looking at those of other services.
+  // A waiter's service (nullopt for all services) and sequence number. With this key, a change
+  // finds its waiters without visiting those of other services.
   using Key = std::pair<std::optional<std::string>, std::uint64_t>;
 
   void wake(const std::optional<std::string>& service) {
@@ -86,7 +86,7 @@ class Bridge {
         each = waiters_.erase(each);
       }
     }
-    // The catalog keeps only its last few bodies. Equal queries in a row share one.
+    // Sort equal queries together, because the catalog caches only its last few bodies.
     std::ranges::stable_sort(due, {}, [](const Waiter& one) {
       const Query& query = one.query;
       return std::tie(query.route, query.state, query.selector.zone, query.selector.tags);
@@ -114,7 +114,7 @@ class Bridge {
   std::optional<std::chrono::milliseconds> outage_;  // for how long the store has not answered
 };
 
-// A directory leaves a file alone that is not a copy, but this one can be nobody else's.
+// Deletes the agent's cache file if it is unreadable, as a Directory overwrites no foreign file.
 void discard_damaged_copy(const ServeOptions& options, std::string_view key_namespace) {
   if (!options.agent || options.directory.copy != options.agent->directory / "registry") return;
   const std::filesystem::path path = registry::copy_path(options.directory.copy, key_namespace);
@@ -125,7 +125,7 @@ void discard_damaged_copy(const ServeOptions& options, std::string_view key_name
   std::filesystem::remove(path, ignored);
 }
 
-// The agent's token is the only login that the catalog has.
+// Refuses an untrusted client on another host, unless the client sends the agent's token.
 std::optional<http::Response> refusal_of(const ServeOptions& options,
                                          const http::Request& request) {
   if (!http::is_stranger(options.listener, request.peer_ip)) return std::nullopt;
@@ -148,7 +148,7 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
   const auto bound = http::Server::bind(options.listener);
   if (!bound) return bound.error();
   http::Server& server = **bound;
-  // The server's handlers use all of the above, and the agent's tasks use the server.
+  // Stop the server first: its handlers use the objects above, and the agent's tasks use it.
   const std::shared_ptr<void> stopper(nullptr, [&](void*) {
     server.stop();
     agent.reset();
@@ -183,7 +183,7 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
   source.set_ready();
   options.log.inform("serves the catalog on " + server.url().text());
   for (; !stop.stop_requested(); show()) {
-    // Also without a change, since the answers tell how long the store has been unreachable.
+    // Wake every second even without a change, because responses report the outage's duration.
     auto next = directory.next(view, stop, BootClock::now() + std::chrono::seconds(1));
     if (next) view = *std::move(next);
   }

@@ -18,7 +18,7 @@ bool is_narrowed(const Query& query) {
   return query.state != State::any || query.selector != InstanceSelector{};
 }
 
-// Leaves out the comma before the first element of a list.
+// Appends a JSON element that begins with a comma. The first element's comma is omitted.
 void append_element(http::Body& body, std::string_view after_comma) {
   body.append(after_comma.substr(body.size() == 1 ? 1 : 0));
 }
@@ -54,7 +54,7 @@ bool Catalog::show_service(const std::string& name, std::uint64_t index) {
            (*old)->known->instance.id < known->instance.id) {
       ++old;
     }
-    // An instance that was only announced again, or has gone missing, is no news.
+    // An instance does not count as changed if it only registered again or went missing.
     const bool is_same = old != service.rows->end() &&
                          ((*old)->known == known || ((*old)->known->instance == known->instance &&
                                                      (*old)->known->decided == known->decided));
@@ -75,16 +75,16 @@ std::uint64_t Catalog::index_of(const Query& query) const {
     const auto found = services_.find(*query.service);
     return found == services_.end() ? removal_index_ : found->second.index;
   }
-  // As in Consul, the list of names gets a new index also if it reads the same: old versions of
-  // APISIX watch nothing else, and would never learn that an instance has come or gone.
+  // As in Consul, the list of services gets a new index even if no name changed. Old versions of
+  // APISIX watch only that list, and would otherwise miss added or removed instances.
   return query.lists_instances() || query.lists_nodes() || query.route == Route::services
              ? instances_index_
              : 1;
 }
 
 bool Catalog::is_current(const Query& query) const {
-  // A higher index than any of this catalog is of another store. But a bridge that has started at
-  // this revision gives the next odd one, and a client that asks both in turn must come to rest.
+  // An index above ours comes from another store, so respond at once. But allow the next odd index,
+  // which a restarted bridge uses, or a client that alternates between bridges would spin.
   return index_of(query) <= query.index && query.index <= (index_ | 1U);
 }
 

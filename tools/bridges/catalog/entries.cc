@@ -36,7 +36,7 @@ std::string traefik_name(std::string_view service) {
   return name;
 }
 
-// One tag for each HTTP service that Traefik makes of the instance, unless the instance has it.
+// Adds a weight tag for each of the instance's Traefik HTTP services that has no such tag yet.
 void add_traefik_weights(const Instance& instance, std::vector<std::string>& tags) {
   constexpr std::string_view kServices = "traefik.http.services.";
   constexpr std::string_view kWeight = ".loadbalancer.server.weight=";
@@ -55,9 +55,9 @@ void add_traefik_weights(const Instance& instance, std::vector<std::string>& tag
     bool& lacks = lacks_weight.try_emplace(name, true).first->second;
     if (std::string_view(lower).substr(end).starts_with(kWeight)) lacks = false;
   }
-  // A tag for HTTP would give a service that is only for TCP a route that nobody asked for.
+  // An HTTP tag would make Traefik add an unwanted HTTP route to a TCP or UDP service.
   if (has_other && !has_http) return;
-  // Traefik gives a canary a service of its own; with this name it would join the main one.
+  // Skip a canary, because this name would merge its own Traefik service with the main one.
   if (lacks_weight.empty() && !is_canary)
     lacks_weight.emplace(traefik_name(instance.service), true);
   for (const auto& [name, lacks] : lacks_weight) {
@@ -67,14 +67,14 @@ void add_traefik_weights(const Instance& instance, std::vector<std::string>& tag
   }
 }
 
-// Anybody who may register an instance can write the mark, so only its expected shape is passed on.
+// Any client that registers can write this metadata, so accept only a shallow JSON object.
 Json tagged_addresses_in(const std::string& text) {
   const auto limit_depth = [](int depth, Json::parse_event_t, Json&) { return depth <= 2; };
   Json parsed = Json::parse(text, limit_depth, /*allow_exceptions=*/false);
   return parsed.is_object() ? parsed : Json::object();
 }
 
-// What the forms of one instance have in common.
+// The data that an instance's JSON representations have in common.
 struct InstanceFields {
   InstanceFields(const KnownInstance& of, std::uint64_t changed_at, const CatalogOptions& options)
       : known(of), instance(of.instance), index(changed_at), datacenter(options.datacenter) {
@@ -82,7 +82,7 @@ struct InstanceFields {
     if (options.traefik_weights) add_traefik_weights(instance, tags);
   }
 
-  // nullptr: the instance has no such mark.
+  // Returns the instance's metadata value with this name, or nullptr if it is absent.
   const std::string* mark(const char* name) const {
     const auto found = instance.metadata.find(name);
     return found == instance.metadata.end() ? nullptr : &found->second;
@@ -90,8 +90,8 @@ struct InstanceFields {
   const std::string& id() const {
     return mark(marks::kId) != nullptr ? *mark(marks::kId) : instance.id;
   }
-  // Traefik tells the statuses of instances apart by this and id(). Applications on different
-  // machines often choose the same id.
+  // Traefik matches a status to its instance by node id and service id. Applications on different
+  // hosts often choose the same service id, so the node id must differ.
   std::string node_id() const { return mark(marks::kId) != nullptr ? instance.address : ""; }
   Json with_tagged_addresses(Json fields, const char* name) const {
     if (const auto* text = mark(marks::kTaggedAddresses)) fields[name] = tagged_addresses_in(*text);
@@ -123,8 +123,8 @@ struct InstanceFields {
   std::vector<std::string> tags = instance.tags;
 };
 
-// Traefik reads a service again only if the checks differ from the last ones. ModifyIndex makes
-// them differ after any change, also of a port or a weight.
+// Traefik rereads a service only if its checks have changed. So the check includes ModifyIndex,
+// which changes with every change to the instance, even of its port or weight.
 Json check_json(const InstanceFields& it) {
   const State state = state_of(it.known);
   const char* const harmless = state == State::warning ? "warning" : "passing";
@@ -189,7 +189,7 @@ Json catalog_json(const InstanceFields& it) {
 }
 
 Json target_json(const Instance& instance) {
-  // With a comma at both ends, one pattern finds a tag at any place.
+  // Put a comma at both ends, so that the pattern ",TAG," matches a tag at any position.
   std::string tags = ",";
   for (const std::string& tag : instance.tags) tags.append(tag).append(",");
   Json labels = {{"__meta_conclave_service", instance.service},
@@ -200,7 +200,7 @@ Json target_json(const Instance& instance) {
                  {"__meta_conclave_version", instance.version},
                  {"__meta_conclave_tags", tags}};
   for (const auto& [name, value] : instance.metadata) {
-    // One name with another character would make Prometheus refuse the whole list.
+    // Prometheus rejects the whole list if one label name contains an invalid character.
     std::string label = "__meta_conclave_metadata_" + name;
     std::ranges::replace_if(
         label, [](char c) { return !absl::ascii_isalnum(c); }, '_');
@@ -247,7 +247,7 @@ std::string nodes_answer(const Query& query, const std::vector<InstancePointer>&
     entry["Node"]["ID"] = "";
     nodes.emplace(host, entry["Node"]);
     if (query.route != Route::node) continue;
-    // Our ids are unique only within a service.
+    // Instance ids are unique only within a service, so prefix a duplicate with its service.
     const std::string id = as_utf8(fields.id());
     services[services.contains(id) ? as_utf8(known->instance.service + "/" + known->instance.id)
                                    : id] = entry["Service"];
@@ -263,7 +263,7 @@ std::string nodes_answer(const Query& query, const std::vector<InstancePointer>&
 
 std::string fixed_response(Route route, const CatalogOptions& options) {
   if (route == Route::datacenters) return dumped(Json::array({options.datacenter}));
-  // Clients only look whether it is empty.
+  // Clients only check that the leader's address is not empty.
   if (route == Route::leader) return dumped("conclave:0");
   return dumped({{"Config", {{"Datacenter", options.datacenter}, {"NodeName", "conclave"}}},
                  {"Member", {{"Name", "conclave"}}}});

@@ -54,7 +54,7 @@ Result<Query, http::Response> query_at(const std::string& path) {
   return http::text_response(path.starts_with("/v1/") ? 501 : 404, text);
 }
 
-// Returns what is wrong with it; empty: nothing.
+// Applies one URL parameter to `query`. Returns an error message, or "" on success.
 std::string take_parameter(Query& query, const std::string& name, const std::string& value,
                            std::string_view datacenter) {
   if (name == "passing") {

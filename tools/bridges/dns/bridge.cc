@@ -29,8 +29,8 @@ Result<std::vector<std::string>> ips_of(const HostLookups::Answer& answer) {
   return ips;
 }
 
-// Keeps `zone`, which `mutex` guards, up to date until a stop is requested. Stops `starting` once
-// the first names have their answers.
+// Updates `zone`, which `mutex` guards, until a stop is requested. Requests a stop on `starting`
+// once the first host names have been looked up.
 void look_up_hosts(const Directory& directory, DnsZone& zone, std::mutex& mutex,
                    const http::OperatorLog& log, std::stop_source& starting,
                    const std::stop_token& stop) {
@@ -42,7 +42,7 @@ void look_up_hosts(const Directory& directory, DnsZone& zone, std::mutex& mutex,
     const std::vector<InstanceChange> news = changes(*before, *seen);
     std::vector<std::string> lost;
     std::unique_lock lock(mutex);
-    // The zone must learn which service has come first, even if nobody asks.
+    // Update the zone even without queries, so that it sees which service claimed a name first.
     zone.show(directory.view(), BootClock::now());
     zone.hosts().apply(news);
     for (const HostLookups::Answer& one : lookups.take_responses()) {

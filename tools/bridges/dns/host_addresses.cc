@@ -56,7 +56,7 @@ bool HostAddresses::on_lookup(Instant now, const std::string& host,
   if (!hosts_.contains(host)) return false;
   Host& known = hosts_.at(host);
   known.due = now + kLookupInterval;
-  // Name servers rotate their answers, and the choice must not follow them. IPv4 comes first.
+  // Name servers rotate their records, so pick the lowest address, and prefer IPv4.
   std::set<std::pair<std::size_t, std::string>> sorted;
   for (const std::string& ip : ips ? *ips : std::vector<std::string>()) {
     if (const std::string bytes = address_bytes(ip); !bytes.empty())
@@ -70,7 +70,7 @@ bool HostAddresses::on_lookup(Instant now, const std::string& host,
 std::string HostAddresses::address_for(std::string_view host, std::string_view client) const {
   const auto found = hosts_.find(host_key(host));
   if (found == hosts_.end()) return {};
-  // Debian gives a machine's own name the address 127.0.1.1.
+  // Debian maps a host's own name to 127.0.1.1, which is useless to remote clients.
   const std::string& address = found->second.address;
   return is_loopback_address(address) && !is_loopback_address(client) ? "" : address;
 }

@@ -28,10 +28,10 @@ constexpr std::size_t kMessageMax = 65'535;
 constexpr int kDatagramsInARow = 100;
 // Far below kConnectionsMax, so that the server reads a new connection before newer ones evict it.
 constexpr int kAcceptsInARow = 10;
-// Longer than another bridge takes, and shorter than any client waits.
+// Longer than a healthy bridge needs to respond, and shorter than any client's timeout.
 constexpr auto kCutOffDelay = std::chrono::milliseconds(50);
 
-// Under a low limit of descriptors, half of them stay free for the cluster and for monitoring.
+// Leaves at least half of the file descriptors for the cluster connection and for monitoring.
 std::size_t dns_connections_that_fit() {
   rlimit files{};
   if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return kConnectionsMax;
@@ -65,7 +65,7 @@ Result<std::unique_ptr<Socket>> open_socket(const HostPort& at, int type) {
   return socket;
 }
 
-// The length of the first message with its prefix; 0: it has not come whole.
+// Returns the first message's length, including its prefix, or 0 if the message is incomplete.
 std::size_t whole_message(const std::string& received) {
   if (received.size() < 2) return 0;
   const std::size_t size =
@@ -132,7 +132,7 @@ std::vector<std::string> DnsServer::addresses() const {
     const int family = one.address.family();
     if (family != AF_INET && family != own.ss_family) continue;
     std::string bytes = address_of(one.address.storage);
-    // Loopback, and the link-local addresses of IPv6, mean something else on another machine.
+    // Skip loopback and IPv6 link-local addresses, which other hosts cannot use.
     const bool is_local = family == AF_INET ? bytes.starts_with('\x7f')
                                             : bytes.starts_with('\0') || bytes.starts_with('\xfe');
     if (!is_local) found.push_back(std::move(bytes));
@@ -205,7 +205,7 @@ void DnsServer::send(Datagram& datagram) const {
   message.msg_iovlen = 1;
   message.msg_control = datagram.control.data();
   message.msg_controllen = datagram.control.size();
-  // If the reply is lost, the client asks again.
+  // Ignore errors, because the client retries if the response is lost.
   ::sendmsg(udp_->fd(), &message, 0);
 }
 
@@ -227,7 +227,7 @@ void DnsServer::accept_connections() {
     const int fd = ::accept4(tcp_->fd(), reinterpret_cast<sockaddr*>(&from), &from_size,
                              SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd < 0) {
-      // The connection stays in the queue, so poll() would return at once, again and again.
+      // Pause accepting: the connection stays queued, so poll() would otherwise spin.
       if (errno == EMFILE || errno == ENFILE) accepts_from_ = BootClock::now() + kDescriptorPause;
       return;
     }
@@ -241,7 +241,7 @@ void DnsServer::accept_connections() {
   }
 }
 
-// Answers one query at a time, so that a client that sends many and reads nothing holds one reply.
+// Handles one query at a time, so a client that never reads has at most one response buffered.
 bool DnsServer::carry_on(Connection& connection, const Answer& answer) {
   if (connection.to_send.empty()) {
     if (whole_message(connection.received) == 0) {

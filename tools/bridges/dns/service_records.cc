@@ -17,7 +17,7 @@
 namespace conclave::dns {
 namespace {
 
-// A CRC alone would put similar addresses at regular distances.
+// Scrambles the CRC, because a plain CRC would space similar addresses regularly on the ring.
 std::uint32_t rank_of(std::string_view bytes) {
   return static_cast<std::uint32_t>(Random(crc32c(bytes)).next());
 }
@@ -54,7 +54,7 @@ std::vector<Record> records_of(const Instance& instance, const std::string& zone
   return records;
 }
 
-// A tag such as "v1.2" is also a name of several labels. Tags that hold a gateway's rules are not.
+// Whether a tag such as "v1.2" can be a DNS name of several labels. A gateway's rule cannot.
 bool is_dotted_tag(const std::string& tag) {
   constexpr std::size_t kBytesMax = 63;
   return tag.contains('.') && tag.size() <= kBytesMax && is_alphanumeric_or(tag, ".-_");
@@ -76,7 +76,7 @@ std::set<std::string> tag_labels_of(const Instance& instance) {
   return labels;
 }
 
-// An instance is also known by its id if that differs from the id's label only in underscores.
+// Returns the instance's DNS labels. Its id is one too, if the id is a label apart from "_".
 std::set<std::string> instance_labels_of(const Instance& instance) {
   std::set<std::string> labels{registry::instance_label(instance.id), target_label_of(instance)};
   if (instance.id == underscored_label(instance.id)) labels.insert(instance.id);

@@ -19,23 +19,23 @@ namespace {
 
 constexpr std::size_t kHeaderBytes = 12;
 constexpr std::size_t kLabelMax = 63;
-// Without EDNS a client takes 512 bytes. No datagram of IPv4 is longer than 65,507.
+// Without EDNS, a client accepts 512 bytes. An IPv4 datagram holds at most 65,507 bytes.
 constexpr std::int64_t kUdpBytesMin = 512;
 constexpr std::int64_t kUdpBytesMax = 65'507;
 constexpr std::size_t kTcpBytesMax = 65'535;
-// In an answer, the name is a pointer to that of the question.
+// The name in an answer record is compressed to a pointer to the question's name.
 constexpr std::size_t kPointerBytes = 2;
-// Enough for a question with padding and a signature. The time and memory in which ldns reads a
-// record grow with the square of its length: seconds and gigabytes for one full datagram.
+// Enough for a question with padding and a signature. ldns parses a record in quadratic time and
+// memory, so one maximal datagram would take seconds and gigabytes.
 constexpr std::size_t kQueryBytesMax = 1232;
-// The time in which ldns compresses a name grows with the cube of its labels.
+// Longer names are sent uncompressed, because ldns's compression takes cubic time in the labels.
 constexpr std::uint8_t kCompressedLabelsMax = 16;
 // Some clients use an SRV record for a little longer than its TTL.
 constexpr std::chrono::seconds kTargetGrace(5);
 constexpr std::chrono::hours kLabelReservation(24);
-// HAProxy divides the weight of an SRV record by this. But after a failure, nginx takes as many
-// requests to trust a server again as its weight says. So weights are the smallest multiples of
-// this that have the right ratios.
+// HAProxy divides an SRV record's weight by this factor. But the higher a weight is, the more
+// requests nginx needs to trust a failed server again. So we use the smallest multiples of the
+// factor that preserve the ratios.
 constexpr std::int64_t kWeightFactor = 256;
 
 using Packet = std::unique_ptr<ldns_pkt, decltype(&ldns_pkt_free)>;
@@ -69,7 +69,7 @@ std::set<std::string> labels_of_service(std::string_view name) {
 
 bool is_domain(const std::string& name) {
   const std::vector<std::string> labels = labels_of(name);
-  // 200 leaves room for the labels of a service and an instance.
+  // The limit of 200 bytes leaves room for the labels of a service and an instance.
   return !labels.empty() && name.size() <= 200 &&
          std::ranges::all_of(labels, [](const std::string& label) {
            return !label.empty() && label.size() <= kLabelMax &&
@@ -156,7 +156,7 @@ class DnsZone::Reply {
     }
   }
 
-  // There must be a question.
+  // Whether the query asks for records of this type. The query must contain a question.
   bool asks_for(Record::Type type) const {
     const ldns_rr_type asked = ldns_rr_get_type(&question());
     if (type == Record::Type::cname) {
@@ -172,12 +172,12 @@ class DnsZone::Reply {
   std::string address_of_host(std::string_view host) const {
     return zone_.hosts_.address_for(host, client_);
   }
-  // Adds the address unless it is empty or of a type that was not asked for. False: no room.
+  // Adds the address, unless it is empty or of an unwanted type. Returns false if it does not fit.
   bool add_address(const std::string& bytes) {
     return !asks_for_address(bytes) || add_response({.type = type_of(bytes), .address = bytes}, {});
   }
 
-  // False: there is no room for it, and the reply is truncated. `service`: its label.
+  // Adds an answer record. Returns false, and marks the response truncated, if it does not fit.
   bool add_response(const Record& record, std::string_view service) {
     const ldns_rdf* const owner = ldns_rr_owner(&question());
     WireRecord answer(nullptr, ldns_rr_free);
@@ -185,7 +185,7 @@ class DnsZone::Reply {
       ldns_rdf* const name = has_responses() ? nullptr : name_data(record.target);
       if (name == nullptr) return true;
       answer = make(ldns_rdf_clone(owner), LDNS_RR_TYPE_CNAME, {name});
-      // The name has SRV records, too. A resolver that kept the alias would look for them there.
+      // Use TTL 0, or a resolver would follow the cached alias for this name's SRV records too.
       ldns_rr_set_ttl(answer.get(), 0);
       return add_if_room(std::move(answer)) && add_address_of_alias(name, record.target);
     }
@@ -210,7 +210,7 @@ class DnsZone::Reply {
   }
   bool has_responses() const { return !responses_.empty(); }
 
-  // The addresses of SRV targets are left out unless there is room for all of them.
+  // Encodes the response. The addresses of SRV targets are included only if all of them fit.
   std::string encode() {
     // Shuffles the answers, since clients use the first one. But an alias precedes its address.
     if (has_responses() && ldns_rr_get_type(responses_.front().get()) != LDNS_RR_TYPE_CNAME) {
@@ -233,12 +233,12 @@ class DnsZone::Reply {
  private:
   const ldns_rr& question() const { return *ldns_rr_list_rr(ldns_pkt_question(packet_.get()), 0); }
 
-  // Neither dnsmasq nor the C library follows an alias by itself. False: no room.
+  // Adds the CNAME target's address, as dnsmasq and libc follow no alias. Returns false if full.
   bool add_address_of_alias(const ldns_rdf* name, std::string_view host) {
     const std::string bytes = address_of_host(host);
     if (!asks_for_address(bytes)) return true;
     WireRecord address = make_address(name, bytes);
-    // A resolver that kept the address would give it back to the bridge's own next lookup.
+    // Use TTL 0, or a resolver would return the cached address to the bridge's own next lookup.
     ldns_rr_set_ttl(address.get(), 0);
     return add_if_room(std::move(address));
   }
@@ -251,7 +251,7 @@ class DnsZone::Reply {
   }
 
   bool add_if_room(WireRecord answer) {
-    // Instances in different zones may have the same address.
+    // Skip duplicates, because instances in different zones may have the same address.
     if (!added_.insert(text_of(*answer)).second) return true;
     size_ += ldns_rr_uncompressed_size(answer.get()) - ldns_rdf_size(ldns_rr_owner(answer.get())) +
              kPointerBytes;
@@ -263,7 +263,7 @@ class DnsZone::Reply {
     return true;
   }
 
-  // The record takes `owner` and `data`.
+  // Builds a record, which takes ownership of `owner` and `data`.
   WireRecord make(ldns_rdf* owner, ldns_rr_type type, std::initializer_list<ldns_rdf*> data) const {
     WireRecord record(ldns_rr_new(), ldns_rr_free);
     ldns_rr_set_owner(record.get(), owner);
@@ -304,7 +304,7 @@ class DnsZone::Reply {
     return text;
   }
 
-  // Equal for equal records.
+  // Serializes a record, so that duplicates can be detected.
   static std::string text_of(const ldns_rr& record) {
     std::string text = std::to_string(ldns_rr_get_type(&record)) + " ";
     const auto add = [&text](const ldns_rdf* data) {
@@ -353,7 +353,7 @@ void DnsZone::show(const std::shared_ptr<const DirectoryView>& view, Instant now
     return one.second.names.empty() && now - one.second.changed_at > kLabelReservation;
   });
   const DirectoryView none(0, {}, {});
-  // An adapter that starts late must agree with the others on which service has come first.
+  // Sort by create revision, so that all bridges agree on which service claimed a name first.
   std::multimap<std::int64_t, std::string> by_age;
   for (const std::string& name : changed_services(view_ ? *view_ : none, *view)) {
     std::int64_t first = INT64_MAX;
@@ -406,8 +406,8 @@ void DnsZone::add_service_records(Reply& reply, const RecordRing& records, const
   }
   if (!may_be_alias || records.has(a) || records.has(aaaa)) {
     if (!reply.asks_for(a) && !reply.asks_for(aaaa)) return;
-    // A resolver on this machine may pass the answer on. So the service's other addresses decide
-    // whether a loopback address is of use.
+    // A local resolver may forward the response to other hosts. So the service's other addresses,
+    // and not the client's address, decide whether to include a loopback address.
     std::string_view neighbour;
     records.offer(a, {}, [&](const Record& record) {
       neighbour = record.address;
@@ -425,8 +425,8 @@ void DnsZone::add_service_records(Reply& reply, const RecordRing& records, const
 
 bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative,
                           std::string_view client) {
-  // Some resolvers ask for one label after another, and apply "no such name" to everything below.
-  // So _tcp and the tags beside it exist, but have no records.
+  // Some resolvers query one label at a time, and apply NXDOMAIN to all names below it. So _tcp and
+  // _<tag> must exist, although they have no records.
   const std::string& last = relative.back();
   const bool is_protocol = last == "_tcp" || (last.starts_with('_') && !services_.contains(last));
   if (relative.size() == 1 && is_protocol) return true;
@@ -451,8 +451,8 @@ bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative
   }
   if (relative.size() == 1 || underlined) {
     add_service_records(reply, records->available(), service, !underlined, client);
-    // HAProxy and Kong take an answer without records for a fault, and keep their last servers.
-    // But the service's own name has to exist for as long as a name below it does.
+    // HAProxy and Kong treat an empty response as a failure and keep their servers, so send
+    // NXDOMAIN. But the service's own name must exist for as long as any name below it does.
     return underlined ? !records->available().empty() : records->has_names();
   }
   std::string name = relative[0];

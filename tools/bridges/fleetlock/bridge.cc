@@ -30,8 +30,8 @@ namespace {
 constexpr std::chrono::seconds kResponseTimeMax(24);
 constexpr std::chrono::seconds kZoneCheckInterval(10);
 
-// The FleetLock protocol in terms of a rollout. Success is 200 with no body; every other
-// answer is {"kind": one of a few words, "value": text for people}.
+// A FleetLock request, in the terms of a rollout. A successful response is 200 with no body. Any
+// other response has the body {"kind": a fixed word, "value": a message}.
 
 struct Call {
   enum class Kind : std::uint8_t {
@@ -44,11 +44,11 @@ struct Call {
   std::string zone{};     // from a base URL that ends in /zone/NAME/; the protocol has none
   std::string address{};  // from which the call came
 
-  // For people, since Zincati's ids are hashes: "ID (ADDRESS)".
+  // Returns "ID (ADDRESS)" for messages, because Zincati's ids are unreadable hashes.
   std::string host() const { return address.empty() ? id : formatted("{} ({})", id, address); }
 };
 
-// Empty if it is absent or no string.
+// Returns the member `name` of `object`, or "" if the member is absent or not a string.
 std::string text_in(const nlohmann::json& object, const char* name) {
   const auto found = object.find(name);
   return found != object.end() && found->is_string() ? found->get<std::string>() : "";
@@ -65,7 +65,7 @@ http::Response unknown_group(const Call& call) {
                                   advised_command("rollout start", {call.group})));
 }
 
-// The error is the answer to a malformed request.
+// Parses a request. For a malformed request, returns the error response to send.
 Result<Call, http::Response> read_call(const http::Request& request) {
   constexpr std::string_view kZone = "/zone/";
   Call call{.address = request.peer_ip};
@@ -112,7 +112,7 @@ Result<Call, http::Response> read_call(const http::Request& request) {
   return call;
 }
 
-// The reason, in words that fit a FleetLock host.
+// Returns the reason for the refusal, worded for a FleetLock host.
 std::string text_of(const Call& call, const RolloutRefusal& refusal) {
   if (refusal.reason != RolloutReason::no_drain_host) return refusal.text;
   return formatted(
@@ -142,14 +142,14 @@ http::Response response_to(const Call& call, const Error& error) {
   return error_response(500, "internal_error", error.message);
 }
 
-// For what the HTTP server refuses by itself.
+// Builds the FleetLock response for a request that the HTTP server itself refuses.
 http::Response server_refusal(int status, std::string_view why) {
   const char* const own_fault = status == 503 ? "unavailable" : "internal_error";
   return error_response(status, status == 500 || status == 503 ? own_fault : "bad_request", why);
 }
 
-// Whether the end of another host's reboot would lift the refusal. Against an operator's stop or a
-// closed window, some seconds of waiting hardly ever help.
+// Whether the refusal would end when another host finishes its reboot. A long poll rarely helps if
+// an operator has stopped the rollout or the window is closed.
 bool is_worth_waiting(const RolloutRefusal& refusal) {
   return refusal.reason == RolloutReason::full || refusal.reason == RolloutReason::zone_full ||
          refusal.reason == RolloutReason::queued;
@@ -171,13 +171,13 @@ struct Job {
   std::stop_token poll_over;  // that, or the client may have left
 };
 
-// Serves FleetLock from standing rollouts. Each answer is read from the store.
+// Serves FleetLock from standing rollouts. Each request reads the store; nothing is cached.
 //
-// Caveat: a permit that is given just as its client leaves stays with that id, which gets it when
-// it asks again. To take it back would be wrong if the host has asked another bridge meanwhile.
+// If a client disconnects just as its permit is granted, its id keeps the permit for the next
+// request. Releasing the permit would be wrong if the host has asked another bridge meanwhile.
 //
-// Threads: handle() on the server's. Stop the server before destroying this; the destructor then
-// waits for the calls to the store that are under way.
+// Call handle() on the server's thread. Stop the server before destroying the Bridge. The
+// destructor waits for the store calls that are in flight.
 class Bridge {
  public:
   Bridge(Store& store, ServeOptions options) : store_(store), options_(std::move(options)) {}
@@ -198,8 +198,8 @@ class Bridge {
       poll_over.request_stop();
     };
     reply.on_gone(end);
-    // Such a client gets an answer, but no long poll: if it has left, it would take a permit
-    // unaware.
+    // A client that half-closes gets a response, but no long poll. The client may be gone, and
+    // would then hold a permit without knowing.
     reply.on_half_close([poll_over]() mutable { poll_over.request_stop(); });
     reply.after(kResponseTimeMax, [end, reply]() mutable {
       end();
@@ -233,7 +233,7 @@ class Bridge {
       const Result<RolloutAdmission> polled = rollout.acquire(request_of(job->call), wait);
       answer(*job, !polled && polled.error().code == Errc::cancelled ? asked : polled);
     };
-    // A poll that ended before its first read would blame the store.
+    // Skip a very short long poll, whose timeout would wrongly be reported as a store outage.
     const bool has_time = job->poll_until - BootClock::now() > std::chrono::milliseconds(500);
     const bool waits = asked && !asked->permit && is_worth_waiting(asked->refusal) && has_time;
     if (!waits || !polls_.run(poll)) answer(*job, asked);
@@ -242,7 +242,7 @@ class Bridge {
     }
   }
 
-  // Release 0.2.0 does not record the zone that "local" stands for.
+  // Warns if the plan does not say which time zone "local" is, as in plans of release 0.2.0.
   void warn_of_own_zone(const std::string& group) {
     std::unique_lock lock(mutex_);
     ZoneCheck& check = zone_checks_[group];
@@ -268,7 +268,7 @@ class Bridge {
     const std::optional<RolloutPermit>& permit = asked->permit;
     if (!permit) {
       job.reply.send(response_to(job.call, asked->refusal));
-      // `rollout status` does not show these hosts, and only an operator can help them.
+      // Log these hosts: `rollout status` omits them, and only an operator can admit them.
       const RolloutReason reason = asked->refusal.reason;
       if (reason == RolloutReason::not_listed || reason == RolloutReason::no_drain_host) {
         options_.log.warn(formatted("{}: {} is refused: {}", job.call.group, job.call.host(),
@@ -301,8 +301,8 @@ class Bridge {
   };
   std::mutex mutex_;
   std::map<std::string, ZoneCheck> zone_checks_;  // by group; protected by mutex_
-  // Apart, so that hosts which wait never hold up one that gives its permit back. A host for whose
-  // long poll there is no thread is refused at once, which the protocol allows.
+  // The pools are separate, so that waiting hosts never delay a release. If no thread is free for a
+  // long poll, the host is refused at once, which the protocol allows.
   http::ThreadPool polls_{256, 0};
   http::ThreadPool asks_{16, 20'000};
   http::ThreadPool releases_{16, 20'000};
@@ -335,12 +335,12 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
       http::with_monitoring(server, {[&health] { return health; }, add_metrics}, handle),
       server_refusal);
   if (started) options.log.inform("serves FleetLock on " + server.url().text());
-  // Without the store no permit can be given, so /health tells whether it answers.
+  // Permits need the store, so /health reports whether the store responds.
   for (bool answered = true; started && !stop.stop_requested();
        sleep_for(std::chrono::seconds(2), stop)) {
     const auto read =
         session::read(store, {.key = std::string(roots::kRollouts)}, std::chrono::seconds(3));
-    // A user who may use only some rollouts is refused this key, by a store that answers.
+    // A user who is limited to some rollouts may not read this key, but the store has responded.
     const bool responses = read || read.error().reason == ErrorReason::missing_right;
     const std::string reason = responses ? "" : read.error().message;
     if (responses != std::exchange(answered, responses)) {

@@ -19,7 +19,7 @@ std::optional<std::string_view> first_value(const Fields& fields, std::string_vi
   return std::nullopt;
 }
 
-// Refuses a malformed escape. `plus`: what a "+" stands for.
+// Percent-decodes `text`, replacing "+" with `plus`. Returns nullopt for a malformed escape.
 std::optional<std::string> unescaped(std::string_view text, const char* plus) {
   std::string bytes = percent_decoded(absl::StrReplaceAll(std::string(text), {{"+", plus}}));
   // Each escape that is well formed makes the text two bytes shorter.
@@ -38,7 +38,7 @@ std::optional<std::string_view> Request::header(std::string_view lower_case_name
 }
 
 bool read_target(std::string_view target, Request& request) {
-  // Clients that take this server for a proxy send a whole URL.
+  // A client that treats this server as a proxy sends an absolute URL.
   if (target.starts_with("http://") || target.starts_with("https://")) {
     const std::size_t path = target.find('/', target.find("//") + 2);
     target = path == std::string_view::npos ? "/" : target.substr(path);

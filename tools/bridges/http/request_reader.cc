@@ -31,9 +31,9 @@ RequestReader::Step RequestReader::next() {
     // Some clients send a line end after a body (RFC 9112, section 2.2).
     input_.erase(0, input_.find_first_not_of("\r\n"));
     if (input_.empty()) return NeedsMore{};
-    // Beast would wait for the end of a line, and the client for an answer.
+    // Refuse a TLS handshake. Otherwise Beast would wait for a newline, and the client would hang.
     if (input_.front() == '\x16') return Refused{400, "this port speaks HTTP without TLS"};
-    // Not eager: Beast 1.74 would then overlook a Content-Length above the limit.
+    // Keep the parser non-eager: an eager Beast 1.74 overlooks a Content-Length above the limit.
     parser_ = std::make_unique<Parser>();
     parser_->header_limit(static_cast<std::uint32_t>(head_bytes_max_));
     parser_->body_limit(body_bytes_max_);
@@ -43,8 +43,8 @@ RequestReader::Step RequestReader::next() {
     const bool in_head = !parser_->is_header_done();
     std::size_t used = 0;
     try {
-      // A current Beast refuses a chunk's first line of over 8 KiB, but only if it sees the line
-      // unfinished. The answer must not depend on the pieces in which a request arrives.
+      // Recent Beast versions refuse a chunk header over 8 KiB, but only if it arrives incomplete.
+      // Parse 8 KiB first, so that the response does not depend on how the request was split.
       const std::size_t first_bytes = !in_head && parser_->chunked() ? 8192 : input_.size();
       used = parser_->put(boost::asio::buffer(input_, first_bytes), error);
       if (error == beast_http::error::need_more && first_bytes < input_.size()) {
@@ -64,13 +64,13 @@ RequestReader::Step RequestReader::next() {
     }
   }
   if (error == beast_http::error::body_limit) return too_long();
-  // A current Beast applies its limit for the head to the trailers too.
+  // Recent Beast versions apply the header limit to the trailers too.
   if (error == beast_http::error::header_limit) return Refused{431, "the trailers are too long"};
   if (error && error != beast_http::error::need_more) {
     return Refused{400, "this is no HTTP/1.1 request: " + error.message()};
   }
   if (parser_->is_done()) return finish();
-  // Beast has no limit for the sizes and trailers of chunks.
+  // Beast does not limit the bytes of chunk headers and trailers, so limit them here.
   if (held_bytes() > head_bytes_max_ + 2 * body_bytes_max_) return too_long();
   const bool expects =
       parser_->is_header_done() && boost::beast::iequals(parser_->get()["expect"], "100-continue");
@@ -120,7 +120,7 @@ std::string head_of(const Response& response, Framing framing) {
     std::replace_if(head.begin() + begin, head.end(), is_ascii_control, ' ');
   };
   for (const auto& [name, value] : response.headers) add(name, value);
-  // Users' text in an answer must never be taken for a page.
+  // Browsers must never interpret user-supplied text in a response as HTML.
   add("X-Content-Type-Options", "nosniff");
   add("Content-Length", std::to_string(response.body ? response.body->size() : 0));
   add("Connection", framing.keeps_alive ? "keep-alive" : "close");

@@ -24,13 +24,13 @@
 namespace conclave::http {
 namespace {
 
-// Left for the connection to the store, and for files.
+// The file descriptors that are reserved for the store connection and for files.
 constexpr int kReservedDescriptors = 64;
-// Closing a socket with unread input would make the client lose the last answer.
+// Keep reading this long before closing. A close with unread input could lose the last response.
 constexpr std::chrono::seconds kLinger(2);
 
-// Stays below the number at which the acceptor pauses, so that a new client can still displace a
-// silent one.
+// Returns a connection limit below the point at which the acceptor pauses, so that a new client can
+// still evict an idle client.
 std::size_t connections_that_fit(std::size_t wanted) {
   rlimit files{};
   if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return wanted;
@@ -40,7 +40,7 @@ std::size_t connections_that_fit(std::size_t wanted) {
 
 }  // namespace
 
-// What the copies of a Reply share.
+// The state of one request, shared by all copies of its Reply.
 struct Exchange {
   Exchange(std::weak_ptr<Loop> served_by, std::uint64_t number)
       : loop(std::move(served_by)), request(number) {}
@@ -49,7 +49,7 @@ struct Exchange {
   }
 
   void answer(Response response);
-  // Runs `work` on the server's thread. Its connection is nullptr if the request is over by then.
+  // Runs `work` on the server's thread, with a null connection if the request has ended by then.
   void post(std::function<void(Loop&, Connection*)> work) const;
 
   const std::weak_ptr<Loop> loop;
@@ -57,7 +57,7 @@ struct Exchange {
   std::atomic<bool> is_answered = false;
 };
 
-// The server's thread and its connections. Other threads only leave work for it, with post().
+// Owns the server's thread and its connections. Other threads submit work through post().
 class Loop : public std::enable_shared_from_this<Loop> {
   using State = Connection::State;
 
@@ -117,7 +117,7 @@ class Loop : public std::enable_shared_from_this<Loop> {
   friend Reply;
   friend Server;
 
-  // An exception ends the connection whose step has thrown it, if there is one, and nothing else.
+  // Runs `step`. If it throws, only `connection`, which may be null, is closed.
   void contain_exceptions(Connection* connection, const std::function<void()>& step) {
     try {
       step();
@@ -132,7 +132,7 @@ class Loop : public std::enable_shared_from_this<Loop> {
     return found == waiting_.end() ? nullptr : found->second->shared_from_this();
   }
 
-  // Takes the descriptor of a new connection.
+  // Starts serving a new connection, and takes ownership of `fd`.
   void open(int fd) {
     const auto connection = std::make_shared<Connection>(io_, fd, tls_.get(), limits_);
     boost::system::error_code error;
@@ -148,7 +148,7 @@ class Loop : public std::enable_shared_from_this<Loop> {
     proceed(*connection);
   }
 
-  // Does what the connection's state allows without blocking, and arranges for the next call.
+  // Advances the connection as far as possible without blocking, and schedules the next call.
   void proceed(Connection& connection) {
     if (connection.pass && connection.pass->is_revoked()) return close(connection);
     switch (connection.state) {
@@ -263,11 +263,11 @@ class Loop : public std::enable_shared_from_this<Loop> {
     if (waiting_.size() <= limits_.connections_max - 1 - limits_.connections_max / 10) {
       return proceed_soon(connection);
     }
-    // The handler's on_gone() is still in the queue, and will find the request over.
+    // The handler's on_gone() is still queued, and will find that the request has ended.
     refuse(connection, 503, "too many requests are waiting; ask again later");
   }
 
-  // Reads only to learn when the client leaves.
+  // Reads from the socket only to detect that the client has disconnected.
   void notice_end(Connection& connection) {
     const Socket::Received received = connection.socket->receive(scratch_);
     if (received.is_end && connection.half_closed) {
@@ -284,7 +284,7 @@ class Loop : public std::enable_shared_from_this<Loop> {
     received.is_more ? proceed_soon(connection) : proceed_when(connection, Descriptor::wait_read);
   }
 
-  // Returns what is to be called if the request gets no answer from its handler.
+  // Clears the connection's request, and returns the request's on_gone() callback, if any.
   std::function<void()> forget_request(Connection& connection) {
     waiting_.erase(std::exchange(connection.request, 0));
     waiting_count_ = static_cast<int>(waiting_.size());
@@ -347,7 +347,7 @@ class Loop : public std::enable_shared_from_this<Loop> {
     keep_memory_limit(connection);
   }
 
-  // Spares the connection that has just got its turn, so that one answer above the limit is sent.
+  // Evicts connections other than `spared`, so that a single oversized response is still sent.
   void keep_memory_limit(const Connection& spared) {
     const auto holds_memory = [&spared](const Connection& each) {
       return &each != &spared &&
@@ -396,7 +396,7 @@ class Loop : public std::enable_shared_from_this<Loop> {
   bool is_stopped_ = false;  // protected by mutex_
   std::thread thread_;
 
-  // For the loop's thread alone.
+  // The following members, up to the atomics, are used only on the loop's thread.
   Handler handler_;
   Refusal refusal_ = text_response;
   std::unordered_set<std::shared_ptr<Connection>> connections_;

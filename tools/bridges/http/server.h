@@ -48,10 +48,10 @@ struct ServerOptions {
   bool trusts_network = false;  // if true, is_stranger() is false for everybody
 };
 
-// Whether a client is on another machine, and has been let in neither by a certificate nor by
-// `trusts_network`. The server does not ask this, so that it serves health and metrics to all.
+// Whether a client is on another host, and neither a certificate nor `trusts_network` admits it.
+// The handler must check this. The server does not, so that /health and /metrics are open to all.
 bool is_stranger(const ServerOptions& options, const std::string& peer_ip);
-// What a bridge answers to a stranger.
+// The message with which a bridge refuses a client for which is_stranger() is true.
 inline constexpr char kStrangerRefusal[] =
     "this adapter serves only its own machine. To let other machines in, demand certificates with "
     "--trusted-ca-file, or start it with --trust-network";

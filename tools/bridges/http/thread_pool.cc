@@ -30,7 +30,7 @@ void ThreadPool::work(const std::stop_token& stop) {
     try {
       std::exchange(job, nullptr)();
     } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch)
-      // The job's reply has been destroyed with it, which answers its client with 500.
+      // Destroying the job has also destroyed its Reply, which sends the client status 500.
     }
     lock.lock();
     --unfinished_;

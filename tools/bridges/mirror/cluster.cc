@@ -21,14 +21,14 @@ constexpr std::int64_t kFirstPageKeys = 4;
 constexpr std::int64_t kPageKeysMax = 10'000;
 constexpr double kPageBytes = 4e6;
 constexpr Duration kPageTime = std::chrono::seconds(1);
-// To read this many keys again costs less than another request.
+// Rereading up to this many known keys is cheaper than sending another request.
 constexpr int kGapKeysMax = 32;
 
 std::int64_t next_limit(const GetResult& page, Duration time, Duration wanted_time) {
   double bytes = 1;
   for (const KeyValue& kv : page.kvs) bytes += static_cast<double>(kv.key.size() + kv.value.size());
   const double by_time = std::chrono::duration<double>(wanted_time) / std::max(time, Duration(1));
-  // A page that is small may be slow only because of the distance.
+  // Ignore the time of a small page, which reflects the latency and not the bandwidth.
   const double growth = std::min({4.0, kPageBytes / bytes, bytes < 16e3 ? 4.0 : by_time});
   const auto limit = static_cast<std::int64_t>(static_cast<double>(page.kvs.size()) * growth);
   return std::clamp<std::int64_t>(limit, 1, kPageKeysMax);
@@ -54,7 +54,7 @@ std::vector<std::pair<std::string, std::string>> runs_without_values(const Sourc
   return runs;
 }
 
-// After an error, `keys` has what was read until then.
+// Reads the range into `keys`. After an error, `keys` holds the keys that were read so far.
 Result<void> read_into(SourceKeys& keys, Cluster& source, const std::string& prefix, Get& range,
                        const SourceKeys& known, const Progress& progress) {
   const auto with_value = [&](KeyValue& kv) {
@@ -88,7 +88,7 @@ Error interrupted() {
 }
 
 Get range_of(const std::string& prefix) {
-  // Keys are never empty.
+  // The store rejects an empty key, so the range of all keys starts at "\0".
   return {.key = prefix.empty() ? std::string(1, '\0') : prefix, .range_end = prefix_end(prefix)};
 }
 
@@ -101,7 +101,7 @@ void Cluster::report(const std::string& problem, const Error& error) {
   process_.warn(problem + "; the copy may be out of date: " + error.message);
 }
 
-// The bytes of a request that has timed out may still fill the link, so that a probe waits, too.
+// Probes repeatedly, because a timed-out request may still fill the link and delay a probe.
 bool Cluster::probe_until_answered() {
   for (int i = 0; i < kProbesMax && !process_.is_stopped(); ++i) {
     const Result<GetResult> response = link_.get(probe(), options_.timeout);
@@ -154,7 +154,7 @@ Result<void> read_pages(Cluster& cluster, Get& range, bool at_one_revision,
       sent_at = cluster.process().now();
       return cluster.link().get(page, timeout);
     });
-    // The store's own limit for an answer.
+    // The response exceeds the store's size limit, so retry with a smaller page.
     if (!got && got.error().code == Errc::resource_exhausted && page.limit > 1) {
       page.limit = (page.limit + 7) / 8;
       continue;

@@ -19,9 +19,9 @@
 namespace conclave::mirror {
 namespace {
 
-// A running mirror looks at its source each second, so a nonce goes round three clusters in time.
+// Each mirror reads its source every second, so a nonce passes through three clusters in this time.
 constexpr Duration kNonceRoundTrip = std::chrono::seconds(4);
-// Leaves the time to start a mirror again before its leases expire.
+// The minimum TTL of copied leases, which leaves time to restart a mirror before they expire.
 constexpr std::chrono::seconds kShortestTtl(60);
 // The lower half of a lease's id is its TTL in seconds.
 constexpr LeaseId kTtlBits = 0xffff'ffff;
@@ -30,7 +30,7 @@ bool overlap(std::string_view one, std::string_view other) {
   return one.starts_with(other) || other.starts_with(one);
 }
 
-// These transactions are well-formed, so this is a limit of the target.
+// The mirror's transactions are well-formed, so invalid_argument means a limit of the target.
 bool exceeds_limit(const Error& error) {
   return error.code == Errc::invalid_argument;
 }
@@ -46,7 +46,7 @@ class ClusterTarget final : public MirrorTarget {
     target_.while_waiting = [&source] { source.link().stop_watch(); };
   }
 
-  // One transaction of any etcd, unless it is configured otherwise, with room for the state.
+  // Fits into one transaction with etcd's default limit, and leaves room for the state key.
   std::size_t changes_max() const override { return 100; }
   bool has_leases() const override { return true; }
   std::int64_t listed_at() const override { return listed_at_; }
@@ -128,8 +128,8 @@ class ClusterTarget final : public MirrorTarget {
     return Error{Errc::mismatch, formatted("--to has {} keys instead of {}", *keys, keys_)};
   }
 
-  // Cluster ids cannot tell a cycle, since different clusters may have the same id. Nor can a state
-  // by itself, since its mirror may have ended long ago.
+  // Detects a cycle by nonces. Cluster ids are unreliable, because two clusters may share an id. A
+  // stored state alone proves nothing either, because its mirror may have exited long ago.
   Result<void> check_cycle() override {
     const Result<std::vector<MirrorState>> states = upstream_states();
     if (!states) return states.error();
@@ -140,7 +140,7 @@ class ClusterTarget final : public MirrorTarget {
       return publishes_upstream_ && upstream_ != state_.upstream ? commit(state_) : Result<void>();
     }
     if (is_same_cluster || (is_first_mirror_ && !publishes_upstream_)) {
-      // Or a later mirror would mistake the keys there for a copy.
+      // Delete our state, or a later mirror would mistake the target's keys for a copy.
       Txn forget;
       forget.compares.push_back(value_is(state_key_, stored_.value_or("")));
       forget.success.emplace_back(Delete{.key = state_key_});
@@ -225,8 +225,8 @@ class ClusterTarget final : public MirrorTarget {
     return {};
   }
 
-  // The list goes with the state as it is stored, which stays true with it. So it needs no room in
-  // the transaction of the changes.
+  // Stores the list together with the previous state, which remains valid with the new list. So the
+  // list takes no room in the transaction that writes the changes.
   Result<void> store_foreign_list(const std::shared_ptr<const std::set<Digest>>& foreign) {
     if (foreign == offered_) return {};
     const std::string text = text_of_digests(*foreign);
@@ -253,15 +253,15 @@ class ClusterTarget final : public MirrorTarget {
     return {};
   }
 
-  // No state names the list any more, so it does no harm if this fails.
+  // A failure is harmless, because the stored state no longer refers to the list.
   void remove_foreign_list() {
     Txn txn;
     txn.success.emplace_back(Delete{.key = list_key_});
     has_list_ = !commit(std::move(txn), state_);
   }
 
-  // A mirror that closes a cycle is the one to end. So it copies nothing, and passes on no nonces
-  // of others, until its own has had the time to come back.
+  // If a new mirror completes a cycle, that mirror must be the one that exits. So it neither copies
+  // keys nor forwards other mirrors' nonces until its own nonce has had time to come back.
   Result<void> wait_for_own_nonce() {
     Process& process = source_.process();
     const Instant end = process.now() + kNonceRoundTrip;
@@ -283,7 +283,7 @@ class ClusterTarget final : public MirrorTarget {
       may_read_states_ = got || got.error().reason != ErrorReason::missing_right;
     }
     if (!may_read_states_) {
-      // Only this mirror's own state then, and only at the start.
+      // Without permission to list the states, read only our own state, and only at startup.
       if (publishes_upstream_ || !overlap(prefix, options_.dest_prefix))
         return std::vector<MirrorState>();
       got = source_.get({.key = state_key_});
@@ -298,7 +298,7 @@ class ClusterTarget final : public MirrorTarget {
     return states;
   }
 
-  // Without the mirrors' own keys.
+  // Counts the keys in the copy, excluding the mirrors' state keys.
   Result<std::int64_t> count_keys() {
     Txn counts;
     for (const std::string& prefix : {options_.dest_prefix, std::string(roots::kMirrors)}) {
@@ -331,8 +331,8 @@ class ClusterTarget final : public MirrorTarget {
     return {Errc::mismatch, "--to has gone back to an earlier copy"};
   }
 
-  // Stores the state, together with the changes of `txn` and under its compares. nullopt: one of
-  // these does not hold.
+  // Commits `txn` together with the state, and returns the revision. Returns nullopt if one of the
+  // compares in `txn` fails.
   Result<std::optional<std::int64_t>> commit(Txn txn, MirrorState state) {
     state.writer = hex(nonce_) + "-" + std::to_string(++transactions_);
     state.follows = !options_.once;
@@ -350,11 +350,11 @@ class ClusterTarget final : public MirrorTarget {
       if (present.empty()) return ownership_error(present);
       if (present.front().value == stored_) return std::optional<std::int64_t>();
       if (present.front().value != text) {
-        // The mirror that is being taken over has just written once more.
+        // During a takeover, this means that the previous mirror has just written again.
         if (!was_open_) return Error{Errc::mismatch, ""};
         return ownership_error(present);
       }
-      // An earlier attempt has succeeded, and its answer was lost.
+      // An earlier attempt succeeded, but its response was lost.
       revision = present.front().mod_revision;
     }
     stored_ = text;
@@ -396,8 +396,8 @@ class ClusterTarget final : public MirrorTarget {
     return WriteResult{.revision = *revision};
   }
 
-  // For a key that fills a request by itself. The state follows it; if the mirror ends between the
-  // two, the next one finds a key that equals the source's.
+  // Writes a key that fills a whole request, and then the state. If the mirror exits between the
+  // two writes, the next mirror finds that the key already equals the source's key.
   Result<WriteResult> write_alone(const Change& change, const MirrorState& state) {
     const Result<Txn> txn = txn_of({&change, 1});
     if (!txn) return txn.error();
@@ -405,12 +405,12 @@ class ClusterTarget final : public MirrorTarget {
     const Result<TxnResult> response = target_.txn(*txn, Cluster::Size::large);
     WriteResult written;
     if (response) {
-      // If an earlier attempt has succeeded, the key turns out to be the same as the source's.
+      // If an earlier attempt succeeded, the reread finds that the key equals the source's key.
       if (!response->succeeded) return reread({&change, 1});
       written.revision = response->revision;
     } else {
       if (!exceeds_limit(response.error()) || !change.value) return response.error();
-      // Not even the compare fits. A plain put is no larger than the one that the source has taken.
+      // The compare makes the request too large. Send a plain put, as the source accepted one.
       Result<WriteResult> seen = reread({&change, 1});
       if (!seen || !seen->found.empty()) return seen;
       const Result<PutResult> put = target_.call(Cluster::Size::large, [&](Duration timeout) {

@@ -13,18 +13,18 @@ namespace {
 constexpr Duration kProbeInterval = std::chrono::seconds(1);
 constexpr Duration kCountInterval = std::chrono::seconds(5);
 constexpr Duration kProgressInterval = std::chrono::seconds(5);
-// What fits into one request of etcd, unless it is configured otherwise.
+// The number of bytes that fit into one request with etcd's default limit.
 constexpr std::size_t kRequestBytes = 1'500'000;
-// When so much waits in memory, the watch pauses until it is copied.
+// When this many bytes of events are buffered, the watch pauses until they are copied.
 constexpr std::size_t kBacklogBytes = 32'000'000;
 constexpr std::size_t kOverheadBytes = 100;  // of a change or an event, besides key and value
-// Of MirrorState::pending: twice the puts that one revision of an etcd usually can have.
+// The size limit of MirrorState::pending: twice etcd's default limit of puts in one revision.
 constexpr std::size_t kPendingMax = 256;
-// The state is written with each change, so it has few witnesses. They matter only after a
-// pause, which is the rule with --once, and the exception otherwise.
+// The state is written with each change, so it holds few witnesses. Witnesses matter only after the
+// mirror was stopped. With --once that is the normal case, so more are stored.
 constexpr std::size_t kWitnessesOfOnce = 64;
 constexpr std::size_t kWitnesses = 4;
-// The same goes for the names of kept keys. Beyond these numbers, no compacted deletion is copied.
+// The limits on recorded names of kept keys. Above them, compacted deletions are not copied.
 constexpr std::size_t kKeptMaxOfOnce = 4096;
 constexpr std::size_t kKeptMax = 64;
 
@@ -32,7 +32,7 @@ Error mismatch_error(const std::string& why) {
   return {Errc::mismatch, why};
 }
 
-// Makes a key fit on one line.
+// Truncates and escapes a key, so that it fits on one line of the log.
 std::string key_text(const std::string& key) {
   constexpr std::size_t kLengthMax = 80;
   return printable(key.size() > kLengthMax ? key.substr(0, kLengthMax) + "…" : key);
@@ -70,7 +70,7 @@ Result<void> Copier::run() {
     source_.link().stop_watch();
     if (process_.is_stopped()) return interrupted();
     const Error& error = done.error();
-    // A disk that is full may have room later. Other errors at the start point to a wrong path.
+    // Retry if the disk is full. Other I/O errors at startup suggest a wrong path, and are fatal.
     const bool is_transient = error.code == Errc::io &&
                               (has_compared_ || error.reason == ErrorReason::disk_full) &&
                               !options_.once;
@@ -109,7 +109,7 @@ Result<void> Copier::compare() {
   state_ = std::move(*opened);
   const Instant begun = process_.now();
   progress_at_ = begun + kProgressInterval;
-  // The past is read last, so that it vouches for the store from which the present came.
+  // Read the current keys before the old revision, so that a restore in between is detected.
   Result<Snapshot> now = read_source(source_, options_.prefix, 0, {}, progress("has read"));
   if (!now) return now.error();
   Result<std::optional<Snapshot>> read = read_past(*now);
@@ -120,7 +120,7 @@ Result<void> Copier::compare() {
   const Result<History> history = classify_copy(*now, past);
   if (!history) return history.error();
 
-  // To replay the events since keeps the source's transactions whole.
+  // Replay the missed events if possible, because that keeps the source's transactions atomic.
   const bool replays = !options_.once && !has_compared_ && *history == History::unbroken &&
                        past != nullptr && is_copy_of(*past);
   std::vector<Intent> intents =
@@ -154,11 +154,11 @@ Result<std::optional<Snapshot>> Copier::read_past(const Snapshot& now) {
   return past.error();
 }
 
-// Finds out whose the keys of the copy are, and how far the source can be trusted.
+// Determines who wrote each key in the copy, and whether the source was wiped or restored.
 Result<History> Copier::classify_copy(const Snapshot& now, const Snapshot* past) {
   const Result<CopiedKeys> listed = target_.list(progress("has looked at the copy of"));
   if (!listed) return listed.error();
-  // A target that was restored meanwhile has listed keys to which the state does not belong.
+  // If the target was restored meanwhile, the listed keys do not match the stored state.
   if (Result<void> same = target_.check(false); !same) return same.error();
   CopiedKeys copy = *listed;
   attribute(copy, state_, now, past, manifest_.keys());
@@ -183,8 +183,8 @@ std::vector<Copier::Intent> Copier::intents_for(const Snapshot& keys, const Snap
   for (const auto& [name, copied] : manifest_.keys()) {
     if (keys.find(name) != nullptr) continue;
     const bool was_there = past != nullptr && past->find(name) != nullptr;
-    // A key with a lease was never meant to outlive its owner. Its copy has no lease if it is a
-    // file, or if an earlier release has written it.
+    // A leased key must not outlive its owner, so treat it as deleted. Check the name too: a copy
+    // has no lease if it is a file, or if an earlier release wrote it.
     const bool was_leased = copied.is_leased || is_always_leased(options_.prefix + name);
     const bool was_deleted = (is_witnessed && !unproven.contains(digest_of(name))) || was_leased ||
                              (history == History::unbroken && was_there);
@@ -204,7 +204,7 @@ bool Copier::is_copy_of(const Snapshot& past) const {
              });
 }
 
-// Returns only with an error.
+// Copies the source's events until an error occurs. It never returns success.
 Result<void> Copier::follow() {
   for (Instant probe_at = process_.now() + kProbeInterval;;) {
     Result<std::vector<Event>> events =
@@ -219,7 +219,7 @@ Result<void> Copier::follow() {
   }
 }
 
-// Returns all events that have come, of whole revisions; it waits for the first.
+// Waits up to `timeout` for an event, and returns the pending events, in whole revisions.
 Result<std::vector<Event>> Copier::receive_events(Duration timeout) {
   const Get range = range_of(options_.prefix);
   const Watch watch{.key = range.key,
@@ -258,7 +258,7 @@ Result<void> Copier::apply_events(std::vector<Event> events) {
     const auto last = std::find_if(first, events.end(), [&first](const Event& event) {
       return event.kv.mod_revision != first->kv.mod_revision;
     });
-    // Several revisions go into one write, but none is split if it fits.
+    // Batch several revisions into one write, but do not split a revision that fits into one.
     const auto size = step.size() + static_cast<std::size_t>(last - first);
     if (!step.empty() && (first == events.end() || size > changes_max_)) {
       std::vector<Intent> intents;
@@ -274,7 +274,7 @@ Result<void> Copier::apply_events(std::vector<Event> events) {
       if (!source_keys_.leads_to(name, *first)) {
         return mismatch_error("a change in the source does not fit the keys that were copied");
       }
-      // If a key comes and goes within the step, what the copy has of that name is an older one.
+      // If a key is created and deleted in one batch, a copy with that name is of an older key.
       const Intent fresh{
           .name = name, .was_deleted = source_keys_.find(name) != nullptr, .is_event = true};
       Intent& intent = step.try_emplace(name, fresh).first->second;
@@ -286,9 +286,9 @@ Result<void> Copier::apply_events(std::vector<Event> events) {
   return {};
 }
 
-// A watch goes on by itself if the source was wiped or restored and has the revision again by the
-// time that the client reaches it. So the mirror asks for the newest key, as it was at
-// `revision`; `next` are the events since.
+// Detects a wipe or restore, which a watch misses if the source has reached the same revision again
+// when the client reconnects. It rereads the newest key at `revision`, and compares it with the
+// known key. `next` holds the events after `revision`.
 Result<void> Copier::check_source(std::int64_t revision, std::span<const Event> next) {
   const std::string* const name = source_keys_.newest();
   Get get = source_.probe();
@@ -314,10 +314,10 @@ Result<void> Copier::check_source(std::int64_t revision, std::span<const Event> 
   return other;
 }
 
-// A watch is silent when nothing changes, but also when a side is unreachable or has lost its keys.
+// Checks both sides, because the watch is also silent if a side is unreachable or lost its keys.
 Result<void> Copier::probe() {
   Result<void> good = check_source(source_keys_.revision(), {});
-  // The deletion of the newest key may be on its way, so one mismatch is not enough.
+  // Require two mismatches in a row, because the newest key's deletion event may be in flight.
   const bool mismatches = !good && good.error().code == Errc::mismatch;
   if (!std::exchange(source_mismatched_, mismatches) && mismatches) good = {};
   if (!good) return good;
@@ -341,8 +341,8 @@ Action Copier::action_of(const Intent& intent) const {
 }
 
 Result<void> Copier::carry_out(std::vector<Intent> intents) {
-  // Once the deletions are done, the state can name the new revision: if the mirror ends then, the
-  // next one knows all keys that it may find.
+  // Do the deletions first. The state can then record the new revision, because every key that is
+  // left in the copy exists at that revision, even if the mirror exits before the puts.
   std::ranges::stable_partition(intents, [](const Intent& intent) { return !intent.wanted; });
   progress_at_ = std::max(progress_at_, process_.now() + kProgressInterval / 5);
   const Progress report_progress = progress("has copied");
@@ -380,7 +380,7 @@ Result<std::size_t> Copier::write_some(std::span<const Intent> intents) {
   MirrorState state = state_;
   const bool has_deleted = count == intents.size() || intents[count].wanted;
   if (has_deleted) state.point = source_keys_.point(options_.once ? kWitnessesOfOnce : kWitnesses);
-  // Until all deletions are dealt with, the keys that the last run has kept stay on record.
+  // Remember the keys that the previous run kept, until all deletions have been handled.
   state.record_kept(kept_.names, options_.once ? kKeptMaxOfOnce : kKeptMax,
                     /*forgets_earlier=*/has_deleted);
   state.is_complete = count == intents.size() && too_large_.names.empty();
@@ -402,7 +402,7 @@ Result<std::size_t> Copier::write_some(std::span<const Intent> intents) {
   return without ? Result<std::size_t>(count) : without.error();
 }
 
-// The state names a revision at which the source no longer has the copy's values of these keys.
+// Records the keys whose copies are older than the state's revision, so they still count as ours.
 void Copier::record_pending(std::span<const Intent> rest, MirrorState& state) const {
   state.pending.clear();
   for (const Intent& intent : rest.first(std::min(rest.size(), kPendingMax))) {
@@ -420,14 +420,14 @@ void Copier::record_action(const Intent& intent, Action action) {
   action == Action::leave ? left_.add(intent.name) : left_.remove(intent.name);
   std::optional<CopiedKey> copied = manifest_.find(intent.name);
   if (action != Action::none || !copied || copied->author == Author::mirror) return;
-  // Who undoes a change in the copy gives the key back to the mirror.
+  // If somebody has reverted their edit in the copy, the key belongs to the mirror again.
   copied->author = Author::mirror;
   manifest_.set(intent.name, copied);
   target_.set_author(intent.name, *copied);
 }
 
-// Nothing renews the leases after --once, so copies would vanish while their originals live on.
-// Only a key that is a recipe's on either side gets one then: no copied lock may block for ever.
+// With --once, nobody renews leases, so leased copies would expire while their originals exist. So
+// only a key that is a recipe's on either side gets a lease: a copied lock must not block forever.
 bool Copier::needs_lease(const Intent& intent) const {
   if (!intent.wanted || intent.wanted->lease == 0 || !target_.has_leases()) return false;
   return !options_.once || is_recipe_key(options_.prefix + intent.name, intent.wanted->lease) ||
@@ -460,7 +460,7 @@ Result<Change> Copier::change_of(const Intent& intent) {
   return change;
 }
 
-// Keeps the manifest in step with the target.
+// Writes the changes to the target, and updates the manifest to match.
 Result<WriteResult> Copier::write(std::span<const Change> changes, const MirrorState& state) {
   const auto enter = [&](std::int64_t revision) {
     for (const Change& change : changes) {

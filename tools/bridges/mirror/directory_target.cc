@@ -55,19 +55,19 @@ fs::path path_of(std::string_view name) {
   return path.substr(1);
 }
 
-// The values that a mirror may have left in a file: it records a new one before it writes it.
+// The digests that a mirror's file may have. A new digest is recorded before the file is written.
 struct FileRecord {
   std::optional<Digest> last{};  // nullopt: the mirror of an earlier release has written the file
   std::optional<Digest> former{};
 };
 using FileRecords = std::map<std::string, FileRecord>;
 
-// The list %names has a name on each line. A line "%=DIGEST" after it gives the file's next value,
-// and a line "%-" says that the file is gone. So a change is appended, however long the list is.
+// The file %names has one name per line. A following line "%=DIGEST" gives that file's new digest,
+// and "%-" says that the file was deleted. So a change is appended without rewriting the list.
 FileRecords decode_records(std::string_view text) {
   FileRecords records;
   std::string name;
-  // A last line without its end is what a crash has left.
+  // Ignore a last line without a newline, which a crash has truncated.
   while (text.contains('\n')) {
     const std::string_view line = take_until(text, '\n');
     if (line == "%-") {
@@ -93,7 +93,7 @@ std::string encode_records(const FileRecords& records) {
   return text;
 }
 
-// The lines for one change; nullopt: the file is gone.
+// Returns the lines of %names for one change. `value` is nullopt if the file was deleted.
 std::string record_lines(std::string_view name, std::optional<Digest> value) {
   return file_name_of(name) + (value ? "\n%=" + hex(*value) + '\n' : "\n%-\n");
 }
@@ -102,7 +102,7 @@ fs::file_type type_of(const fs::path& path) {
   return fs::symlink_status(path).type();
 }
 
-// Others may have folders there that this user cannot read, and links that lead anywhere.
+// Lists the tree, but skips unreadable folders and follows no links. Others may have added both.
 fs::recursive_directory_iterator all_below(const fs::path& root) {
   return fs::recursive_directory_iterator(root, fs::directory_options::skip_permission_denied);
 }
@@ -177,10 +177,10 @@ class DirectoryTarget final : public MirrorTarget {
  private:
   // The functions below may throw filesystem_error.
 
-  // The key's file or, if there are keys below it, their folder.
+  // Returns the path of the key's file, or of its folder if there are keys below it.
   fs::path place_of(const std::string& name) const {
     fs::path path = root_ / path_of(name);
-    // The key may later need a directory with its own value in it.
+    // Reserve room for "/%value", because the file may later become a directory.
     const bool fits = path.native().size() + sizeof(kValue) + 1 < PATH_MAX &&
                       std::all_of(path.begin(), path.end(), [this](const fs::path& part) {
                         return name_bytes_max_ < 0 || std::ssize(part.native()) <= name_bytes_max_;
@@ -193,8 +193,8 @@ class DirectoryTarget final : public MirrorTarget {
     return type_of(place) == fs::file_type::directory ? place / kValue : place;
   }
 
-  // Admits those who may read the files. The folder does not go to --owner, because that user could
-  // then make this process follow links. If the group cannot be set, the first file reports that.
+  // Creates a folder for the users who may read the files. --owner does not own it, because that
+  // user could then plant symbolic links. If the group cannot be set, the first file write fails.
   void make_folder(const fs::path& path) const {
     if (fs::exists(path)) return;
     fs::create_directories(path);
@@ -212,7 +212,7 @@ class DirectoryTarget final : public MirrorTarget {
     }
     access_ = access_.or_private();
     make_folder(root_);
-    // The directory may be a new one by now.
+    // Take the lock again, because the directory may have been replaced.
     lock_.reset();
     lock_.reset(::opendir(root_.c_str()));
     if (lock_ && ::flock(::dirfd(lock_.get()), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
@@ -238,9 +238,9 @@ class DirectoryTarget final : public MirrorTarget {
     state.origin = origin;
     const auto names = read_file_if_present(root_ / kNames, kStoreCopyBytesMax);
     if (!names) return names.error();
-    // If the list is gone, this process still knows what it has written.
+    // If %names was deleted, keep the records that this process has in memory.
     if (*names) records_ = decode_records(names->value_or(""));
-    // Without the list, the files of a copy that has keys would all count as those of others.
+    // Without %names, the mirror cannot recognize its own files, unless the copy was empty.
     Result<void> good = clean_up(/*knows_own=*/names->has_value() || state.own_sum == Digest{0});
     stored_ = state.encode();
     if (good && *text != stored_) good = replace_file(root_ / kState, stored_);
@@ -250,7 +250,7 @@ class DirectoryTarget final : public MirrorTarget {
     return state;
   }
 
-  // Removes what a mirror leaves if it ends in the middle of a change.
+  // Removes the leftovers of a mirror that exited in the middle of a change.
   Result<void> clean_up(bool knows_own) {
     std::set<std::string> own;
     for (const char* file : {kState, kNames, kNew, kMoved}) own.insert(root_ / file);
@@ -285,7 +285,7 @@ class DirectoryTarget final : public MirrorTarget {
     return {};
   }
 
-  // False if a link, or a file of others, lies where the key needs a folder.
+  // Returns false if a link or another user's file is where the key needs a folder.
   bool has_usable_parents(const std::string& name) const {
     if (place_of(name).parent_path() == root_ / kLong) return true;
     for (std::size_t slash = name.find('/'); slash != std::string::npos;
@@ -338,7 +338,7 @@ class DirectoryTarget final : public MirrorTarget {
       written.outcome = WriteResult::Outcome::unexpected;
       return written;
     }
-    // Values are recorded before their files exist, so that a crash leaves none that looks foreign.
+    // Record the digests before writing the files, so that no file looks foreign after a crash.
     for (const Change& change : changes) {
       if (change.value) record(change.name, digest_of(*change.value));
     }
@@ -394,7 +394,7 @@ class DirectoryTarget final : public MirrorTarget {
     fs::path folder = root_;
     for (const fs::path& part : place.lexically_relative(root_).parent_path()) {
       folder /= part;
-      // The file of another key moves into the new directory.
+      // If another key's file is in the way, it becomes %value in the new directory.
       const bool in_the_way = type_of(folder) == fs::file_type::regular;
       if (in_the_way) fs::rename(folder, root_ / kMoved);
       make_folder(folder);
@@ -411,7 +411,7 @@ class DirectoryTarget final : public MirrorTarget {
     const fs::path file = file_of(name);
     fs::remove(file);
     record(name, std::nullopt);
-    // Removes directories that are empty now, or have only their own value.
+    // Remove parent directories that are now empty, and turn one with only %value into a file.
     for (fs::path above = file.lexically_relative(root_).parent_path(); !above.empty();
          above = above.parent_path()) {
       const fs::path folder = root_ / above;

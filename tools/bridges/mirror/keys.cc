@@ -7,7 +7,7 @@
 namespace conclave::mirror {
 namespace {
 
-// The state is written with each change, so it has to stay small.
+// Limits the foreign keys that are listed in the state, which is written with each change.
 constexpr std::size_t kForeignMax = 64;
 
 Digest fingerprint_of(const std::string& name, const SourceKey& key) {
@@ -18,7 +18,7 @@ Digest fingerprint_of(const std::string& name, const SourceKey& key) {
   return digest_of(bytes);
 }
 
-// The first of Conclave's roots in the key, which may begin with a namespace. Null: it has none.
+// Returns the first of Conclave's roots in the key, which may follow a namespace, or nullptr.
 const roots::Root* root_in(std::string_view key) {
   for (std::size_t at = key.find('+'); at != key.npos; at = key.find('+', at + 1)) {
     for (const roots::Root& root : roots::kAll) {
@@ -76,7 +76,7 @@ bool Snapshot::leads_to(const std::string& name, const Event& event) const {
       (event.kv.create_revision != key->created || event.kv.version != key->version + 1)) {
     return false;
   }
-  // The store leaves the previous key out if it has just compacted it.
+  // An event has no prev_kv if the store has just compacted the previous revision.
   return !event.prev_kv || (event.prev_kv->mod_revision == key->modified &&
                             digest_of(event.prev_kv->value) == key->digest);
 }
@@ -99,7 +99,7 @@ bool is_always_leased(std::string_view key) {
   if (session::kind_of_key(key.substr(0, key.rfind('/') + 1), key)) return true;
   const roots::Root* const root = root_in(key);
   if (root == nullptr || !root->is_always_leased) return false;
-  // The answer lets a copy be deleted, so a root in the middle of a word is not enough.
+  // A true result allows deleting a copy, so the root must start the key or follow a "/".
   return key.starts_with(root->prefix) || key[key.find(root->prefix) - 1] == '/';
 }
 
@@ -110,7 +110,7 @@ bool is_recipe_key(std::string_view key, LeaseId lease) {
 }
 
 Digest summand_of(std::string_view name, const CopiedKey& copied) {
-  // A key with a lease may vanish while no mirror runs.
+  // Leased keys do not count, because they may expire while no mirror runs.
   if (copied.is_leased) return 0;
   std::string bytes(name);
   append_le(bytes, copied.digest);
@@ -144,8 +144,8 @@ void Manifest::set(const std::string& name, const std::optional<CopiedKey>& copi
 
 void Manifest::record_in(MirrorState& state) {
   const bool are_many = foreign_.size() > kForeignMax;
-  // A long list is not renewed for each step of a long change. The old one gives no key of others
-  // to the mirror, since those that it lacks are newer than listed_at.
+  // Rebuild a long list only when the copy is complete. The old list is safe, because any foreign
+  // key that it lacks is newer than listed_at, and so is not taken for the mirror's.
   if (!are_many) {
     foreign_list_.reset();
   } else if (!foreign_list_ || (foreign_changed_ && state.is_complete)) {
@@ -161,7 +161,7 @@ void Manifest::record_in(MirrorState& state) {
 void Manifest::record_as_pending(const std::string& name, MirrorState& state) const {
   const std::optional<CopiedKey> copied = find(name);
   if (!copied || copied->author != Author::mirror || copied->is_leased) return;
-  // The target may refuse a list of many others, without which listed_at says nothing.
+  // listed_at does not cover newer keys, nor any key if the target refuses a long foreign list.
   if (copied->revision > listed_at_ || foreign_.size() > kForeignMax) {
     state.pending.insert(summand_of(name, *copied));
   }

@@ -12,7 +12,7 @@ Error broken(const std::string& what) {
           what + "; the copy stays as it is. Should it follow, start again with --replace"};
 }
 
-// Whether the source claims that it has had another value since before the copy was made.
+// Whether the source's key is unchanged since `revision`, and yet differs from its copy.
 bool contradicts(const SourceKey* key, const CopiedKey& copied, std::int64_t revision) {
   return key != nullptr && key->modified <= revision && key->digest != copied.digest;
 }
@@ -24,9 +24,9 @@ bool is_unchanged(const std::string& name, const SourceKey& key, const SourcePoi
          copied->second.digest == key.digest;
 }
 
-// The create revision of the newest witness that the source still has; 0: it has none. Another
-// history may give a name the same revision by chance. Many witnesses would multiply that chance,
-// so all but the first must also have their values.
+// Returns the create revision of the newest witness that the source still has, or 0. A diverged
+// store may give a key the same create revision by chance, and each further witness raises that
+// chance. So all witnesses but the first must also have unchanged values.
 std::int64_t witnessed_revision(const SourcePoint& point, const Snapshot& now,
                                 const CopiedKeys& copy) {
   std::int64_t revision = 0;
@@ -58,7 +58,7 @@ bool adds_up(const CopiedKeys& copy, const MirrorState& state, const Snapshot& n
     if (counts) sum += summand_of(name, copied);
   }
   if (state.own_sum == sum) return true;
-  // Where others have deleted or overwritten a key, the source may still know what was there.
+  // If others deleted or overwrote a key in the copy, use the source's value for the checksum.
   for (const auto& [name, key] : now.keys()) {
     const auto copied = copy.find(name);
     const bool is_lost = copied == copy.end() || copied->second.author == Author::other;
@@ -96,7 +96,7 @@ Result<History> classify_history(const MirrorState& state, const Snapshot& now,
   if (state.has_kept && state.kept.empty()) return History::unknown;
   const bool has_witness = witnessed_revision(point, now, copy) != 0 ||
                            (point.lacks_witnesses && shows_no_restore(point, now, copy));
-  // A key with a lease was never meant to outlive its owner.
+  // If the source had only leased keys, deleting them is safe: they must not outlive their owners.
   const bool had_only_leased =
       state.is_complete && !point.lacks_witnesses && point.witnesses.empty();
   return (has_witness && shares_key) || had_only_leased ? History::witnessed : History::unknown;

@@ -85,7 +85,7 @@ std::string MirrorState::encode() const {
   set_unless_0("towards", is_complete ? 0 : point.revision);
   if (point.fingerprint) fields.set("fingerprint", hex(*point.fingerprint));
   if (!point.witnesses.empty()) {
-    // These two stand for the list in a state that has too few witnesses.
+    // A state with `lacks_witnesses` stores only these two fields, and not the whole list.
     fields.set("youngest", hex(point.witnesses.front().name));
     fields.set("youngest_created", point.witnesses.front().created);
     if (!point.lacks_witnesses) fields.set("witnesses", text_of_witnesses(point.witnesses));
@@ -95,7 +95,7 @@ std::string MirrorState::encode() const {
   if (own_sum) fields.set("own_sum", hex(*own_sum));
   set_digests(fields, "others", foreign);
   if (foreign_list_digest != 0) fields.set("many_others", hex(foreign_list_digest));
-  // Under another name, or a mirror that does not know the list would take its keys for its own.
+  // Rename the field, or an older mirror that ignores the list would claim the foreign keys.
   set_unless_0(foreign_list_digest != 0 ? "many_listed_at" : "listed_at", listed_at);
   set_digests(fields, "behind", pending);
   set_unless_0("written_at", written_at);

@@ -11,7 +11,7 @@
 namespace conclave::pipe_bridge {
 namespace {
 
-// The requests of several threads can overtake each other, so a few versions before `seen` stay.
+// Requests from several threads can arrive out of order, so keep a few versions before `seen`.
 constexpr std::ptrdiff_t kOlderVersionsMax = 4;
 constexpr std::size_t kVersionsMax = 64;
 constexpr Duration kStatusInterval = std::chrono::milliseconds(500);
@@ -74,7 +74,7 @@ Result<void> Caches::sync(const Call& call, Request& request) {
     if (!synced) return calls_.answer(call, synced.error());
     if (!followed_.contains(name)) return answer(call, name, std::nullopt);
     const auto& [first_version, last] = *followed_.at(name).sent.rbegin();
-    // If a key has changed since the last reply, the request that the program keeps waiting ends.
+    // If a key has changed, the program's waiting request will get it with a higher version.
     const bool is_sent = followed_.at(name).cache.view().changes_since(last.view).empty();
     calls_.answer(call, Json{{"version", is_sent ? first_version : last.last_version + 1}});
   };
@@ -113,15 +113,15 @@ void Caches::answer(const Call& call, const std::string& name, const std::option
     return calls_.answer(call, Error{Errc::cancelled, "the cache was closed"});
   }
   auto& [cache, sent] = followed->second;
-  // The status comes first, so that a reload in between makes the next view count as new.
+  // Read the status before the view, so that a reload in between makes the next view count as new.
   const KeyCacheStatus status = cache.status();
   const KeyView view = cache.view();
   Sent* last = sent.empty() ? nullptr : &sent.rbegin()->second;
-  // A counter would repeat the versions that the sender has from an earlier process.
+  // Use the clock, because a counter would repeat the versions of an earlier pipe process.
   const std::int64_t version =
       std::max<std::int64_t>(calls_.executor().now().time_since_epoch().count(),
                              last == nullptr ? 0 : last->last_version + 1);
-  // A burst of reads must not push out the version that they all have seen.
+  // Reuse the entry of an unchanged view, so that a burst of reads does not evict it.
   if (last != nullptr && last->view.revision() == view.revision() &&
       last->reloads == cache.status().reloads) {
     last->last_version = version;

@@ -28,8 +28,8 @@ std::vector<std::string> Calls::reader_endpoints() const {
   return endpoints;
 }
 
-// The learned addresses cannot simply be given to the reader: a client trusts what it is given, and
-// one of them may lead to another cluster. client() checks that before it uses an address.
+// The reader gets only the endpoint that client() is connected to. A client trusts its configured
+// endpoints, but a discovered one may lead to another cluster. client() checks that on connecting.
 void Calls::guide_reader() {
   Client* const reader = is_closing_ || is_guiding_ ? nullptr : started_reader();
   if (reader == nullptr) return;
@@ -38,7 +38,7 @@ void Calls::guide_reader() {
   };
   if (std::ranges::none_of(client_.endpoints(), is_new)) return;
   is_guiding_ = true;
-  // An idle client would not notice that its member has gone. This request needs no right.
+  // An idle client would not notice that its member is gone. An empty txn needs no permission.
   client_.async_txn({}, {}, [this, reader, is_new](const Result<TxnResult>&) {
     if (is_closing_) return;
     const std::vector<std::string> endpoints = reader_endpoints();
@@ -61,7 +61,7 @@ Client& Calls::reader() {
     reader_ = Client::connect(std::move(options));
     guide_reader();
   }
-  // The files with the certificates may be gone by now.
+  // Fall back to the main client, because the certificate files may be gone by now.
   Client* const reader = started_reader();
   return reader != nullptr ? *reader : client_;
 }
@@ -151,7 +151,7 @@ void Calls::run_blocking(std::function<Executor::Task()> work) {
 
 Result<void> Calls::run_waiting(std::function<Executor::Task()> work) {
   const auto thread = std::make_shared<std::thread>();
-  // The loop thread gets all that `work` owns, whose destructors could otherwise wait for it.
+  // Destroy `work` on the loop thread, because its captures' destructors may wait for that thread.
   auto run = [this, thread, work = std::move(work)]() mutable {
     Executor::Task then = work();
     executor().post([then = std::move(then), thread, owned = std::exchange(work, nullptr)] {

@@ -26,7 +26,7 @@ struct Call {
 };
 
 Json json_of(const Error& error);
-// The field `guard`, from the conditions that an instance is still registered.
+// Builds the JSON field `guard` from the compares that an instance is still registered.
 Json guard_of(const std::vector<Compare>& still_registered);
 
 // Holds what all operations share: the client, the output, and the requests that have not been
@@ -56,7 +56,7 @@ class Calls {
   Output& output() const { return output_; }
   Instant request_deadline() const { return executor().now() + options_.client.request_timeout; }
 
-  // The latest lease for keys that expire, by their TTL.
+  // Maps a TTL to the latest lease that was granted for puts with that TTL.
   std::map<Duration, Grant> expiries;
 
   Call begin(RequestId id, std::string op);
@@ -77,7 +77,7 @@ class Calls {
   // Runs `work` on a worker thread, and then runs the task that `work` returns on the loop thread.
   // Use this for the few library calls that have no asynchronous form.
   void run_blocking(std::function<Executor::Task()> work);
-  // The same on a thread of its own, for work that may wait for hours.
+  // Like run_blocking(), but on a dedicated thread, for work that may wait for hours.
   Result<void> run_waiting(std::function<Executor::Task()> work);
   // Stops the worker threads. Call this on the main thread, once no more requests can arrive.
   void join_workers();
@@ -102,7 +102,7 @@ class Calls {
   bool reports_changes_ = false;
   bool is_guiding_ = false;
   bool is_closing_ = false;
-  // The first has its thread from the start, and stands in for those that cannot get one.
+  // The first worker's thread starts at once, as a fallback if no further thread can be started.
   std::array<Worker, 16> workers_{Worker{std::make_unique<WorkThread>()}};
 };
 

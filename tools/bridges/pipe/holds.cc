@@ -49,7 +49,7 @@ Handler<From> converting(Handler<To> done) {
   };
 }
 
-// A program's user may not know which endpoints it has found in its environment.
+// Appends the endpoints to an outage's message, since they may have come from the environment.
 Error with_endpoints(Error error, const Client& client) {
   if (!machine::is_transient(error.code)) return error;
   const char* separator = " (endpoints: ";
@@ -77,7 +77,7 @@ void send_loss(Output& output, RequestId id, const std::string& what, const std:
   output.send(event);
 }
 
-// A package also releases what it has lost or dropped, so a run ends only if the request says so.
+// Python also releases lost or dropped holds, so a run finishes only if `outcome` says so.
 Result<void> end_run(Permit& permit, const std::string& outcome) {
   if (outcome == "paused") return permit.release_paused();
   if (outcome == "unused") return permit.release_unused();
@@ -268,7 +268,7 @@ Holds::Attempt Holds::unless_nested(const std::vector<std::string>& names, bool 
   return after_check(check, std::move(attempt));
 }
 
-// The stored limit decides, and it may differ from the one in the request.
+// Fails if the caller's own permits leave too little of the stored limit for `weight`.
 Holds::Attempt Holds::unless_own_weight_blocks(const std::string& name, std::int64_t own_weight,
                                                std::int64_t weight, Attempt attempt) {
   if (own_weight == 0 && !runner::has_outer_holds()) return attempt;
@@ -355,7 +355,7 @@ void Holds::await_lease(const Call& call, const Handler<LeaseId>& done) {
       done(session_->lease());
     } else if (openings_ != openings) {
       Error error = open_error_;
-      // Even if the fate of the lease is unknown, the caller has written nothing.
+      // Report `unavailable` even if the grant's outcome is unknown, because no key was written.
       if (machine::is_transient(error.code)) error.code = Errc::unavailable;
       done(std::move(error));
     } else {
@@ -368,12 +368,12 @@ void Holds::await_lease(const Call& call, const Handler<LeaseId>& done) {
 
 void Holds::open_session() {
   if (std::exchange(is_opening_, true)) return;
-  // Ticks must not extend the holds of the former session.
+  // Report the old session's holds as lost now, or the new session's ticks would extend them.
   static_cast<void>(valid_until_ns());
   if (session_) former_lease_ = session_->lease();
   session_.reset();
   std::erase_if(names_, [](const auto& each) { return !each.second.empty(); });
-  // An outage has probably kept that session from revoking its lease, and we would wait behind it.
+  // Revoke the old lease, which may have survived an outage, or we would queue behind its keys.
   if (former_lease_ != 0)
     calls_.client().store().revoke(former_lease_, calls_.request_deadline(), [](const auto&) {});
   const auto opened = [this](Result<Session> session) {
@@ -395,19 +395,19 @@ void Holds::queue(const WaitPointer& wait) {
     if (wait->call.stop.stop_requested()) {
       const Error cancelled{Errc::cancelled, "the wait was cancelled"};
       if (got && std::holds_alternative<HeldTask>(*got)) {
-        // The answer waits, so that the session is not closed before the task is back.
+        // Respond only after the task is requeued, so that the session is not closed before that.
         return std::get<HeldTask>(*got).async_release(
             [this, wait, cancelled](const Result<void>&) { fail(*wait, cancelled); });
       }
       if (got && !wait->run_keys.empty()) {
-        // The same goes for a run, which would count as failed if its session ended first.
+        // Also release a run first, because it would count as failed if its session ended.
         const auto permit = std::make_shared<Permit>(std::get<Permit>(*std::move(got)));
         return calls_.run_blocking([this, wait, cancelled, permit] {
           static_cast<void>(permit->release_unused());
           return Executor::Task([this, wait, cancelled] { fail(*wait, cancelled); });
         });
       }
-      // The destructor of any other handle that has come too late releases it.
+      // Any other handle that arrives after the cancellation is released by its destructor.
       return fail(*wait, cancelled);
     }
     if (got) {
@@ -424,7 +424,7 @@ void Holds::queue(const WaitPointer& wait) {
   wait->attempt(*session_, {.stop = wait->call.stop, .deadline = wait->machine.deadline()}, ended);
 }
 
-// Ends the wait with `error`, unless there is a pause and time is left after it.
+// Retries after `pause`. Fails with `error` if there is no pause, or if the deadline passes.
 void Holds::go_on(const WaitPointer& wait, const Error& error, std::optional<Duration> pause) {
   if (!pause) return fail(*wait, error);
   const Instant end =
@@ -434,7 +434,7 @@ void Holds::go_on(const WaitPointer& wait, const Error& error, std::optional<Dur
     if (wait->machine.is_over(calls_.executor().now())) return fail(*wait, error);
     calls_.executor().post([this, wait] { await_session(wait); });
   };
-  // The list must not change while it calls us.
+  // Post the call, because waits_ must not change while it is running one of its callbacks.
   calls_.executor().post([this, stop = wait->call.stop, end, paused] {
     waits_->add({.stop = stop, .deadline = end, .attempt = [] { return false; }, .fail = paused});
   });
@@ -476,7 +476,7 @@ void Holds::keep(const Wait& wait, Hold hold) {
   calls_.answer(wait.call, std::move(answer));
   expect_heartbeat(kept);
   const auto on_lost = [this, id](const Result<void>& lost) {
-    // The sender may have used the id again meanwhile.
+    // The program may have reused the id for another hold, so check that this hold is invalid.
     const auto found = held_.find(id);
     if (!lost || found == held_.end()) return;
     if (!std::visit([](const auto& each) { return each.valid(); }, *found->second.handle)) lose(id);
@@ -486,7 +486,7 @@ void Holds::keep(const Wait& wait, Hold hold) {
 
 void Holds::expect_heartbeat(Hold& hold) {
   if (!hold.heartbeat) return;
-  // The recipe releases an overdue hold at once, so its limit leaves time to end the subprocesses.
+  // The recipe releases an overdue hold at once, so add time to terminate the subprocesses first.
   const Duration grace = hold.thread ? margins_for(calls_.options().ttl).terminate : Duration(0);
   hold.heartbeat_due = calls_.executor().now() + *hold.heartbeat;
   std::visit([within = *hold.heartbeat + grace](const auto& each) { each.heartbeat(within); },
@@ -518,7 +518,7 @@ Result<void> Holds::guard_subprocesses(const Call& call, Request& request) {
   const bool is_off = request.flag("off");
   if (Result<void> good = request.check(); !good) return good;
   guarded_ = is_off ? 0 : ::getppid();
-  // This process may have inherited the mark of another connection, which must not end it.
+  // Replace any mark inherited from another connection, so that it does not kill this process.
   mark_subprocesses(::getpid());
   calls_.answer(call, Json::object());
   return {};
@@ -559,9 +559,9 @@ void Holds::watch_subprocesses() {
   if (!endings_.empty()) watch_at(calls_.executor().now() + kSubprocessCheck);
 }
 
-// Keeps the times that a command has; see guardian/deadline.h. A hold without subprocesses lasts
-// until its validity ends. One with them is given up before the first signal, even if the cluster
-// returns, or the program could take the interrupted work for done.
+// Terminates a hold's subprocesses on the same schedule as a command's (guardian/deadline.h). A
+// hold without subprocesses lasts until it expires. Otherwise it is reported lost before the first
+// signal, even if the cluster recovers, so the program cannot mistake killed work for finished.
 void Holds::watch(RequestId id) {
   Hold& hold = held_.at(id);
   const Instant now = calls_.executor().now();
@@ -577,7 +577,7 @@ void Holds::watch(RequestId id) {
   std::string why = refusal() ? refusal()->message : "the session was not renewed in time";
   if (is_overdue) why = "no heartbeat came in time";
   send_loss(calls_.output(), id, hold.what, why, processes);
-  // An overdue handle leaves its run unfinished, and uses its task's attempt. An outage uses none.
+  // A missed heartbeat leaves a run unfinished and uses a task's attempt. An outage uses none.
   const bool expires = is_overdue || task(id) == nullptr;
   const auto release = [expires, handle = hold.handle] {
     if (expires) std::visit([](const auto& each) { each.heartbeat(Duration(0)); }, *handle);
@@ -591,7 +591,7 @@ void Holds::watch(RequestId id) {
 
 void Holds::lose(RequestId id) {
   const Hold& hold = held_.at(id);
-  // A program whose hold has run out knows that by itself, and may have begun to clean up.
+  // Skip a hold that has expired: the program knows that, and may be running cleanup commands.
   std::vector<pid_t> processes;
   if (hold.thread && !hold.is_running_short) processes = subprocesses_of(*hold.thread);
   if (!processes.empty()) {
@@ -602,7 +602,7 @@ void Holds::lose(RequestId id) {
   const std::string why = loss ? loss->message : "the session has ended";
   send_loss(calls_.output(), id, hold.what, why, processes);
   if (task(id) != nullptr) return give_back(id, [](const Result<void>&) {});
-  // The program may still be at work, so the key of a broken hold stays until its lease has ended.
+  // The program may still be working, so keep a broken hold's key until its lease has expired.
   std::visit([](const auto& each) { each.heartbeat(Duration::max()); }, *hold.handle);
   const auto drop = [handle = held_.extract(id).mapped().handle](const Error&) {};
   calls_.executor().post([this, drop, end = calls_.executor().now() + 2 * calls_.options().ttl] {
@@ -611,7 +611,7 @@ void Holds::lose(RequestId id) {
 }
 
 void Holds::give_back(RequestId id, Handler<void> done) {
-  // The handle lives until the answer, so that its destructor has nothing left to do.
+  // Keep the handle alive until the release completes, so that its destructor does nothing.
   const auto handle = held_.extract(id).mapped().handle;
   const auto released = [handle, done = std::move(done)](Result<void> end) {
     done(std::move(end));
@@ -680,7 +680,7 @@ void Holds::release(const Call& call, RequestId id, const std::string& outcome,
   const auto end_it = [outcome](auto& held) { return empty_response(end_run(held, outcome)); };
   if (end_if_run(call, id, end_it)) return;
   give_back(id, [this, call](const Result<void>& end) {
-    // If an outage ends the session during the release, all work was still done under the hold.
+    // Report success if an outage ends the session now, because the work was done under the hold.
     const bool was_held = end || end.error().reason == ErrorReason::renewal_overdue;
     calls_.answer(call, empty_response(was_held ? Result<void>() : end));
   });
@@ -704,7 +704,7 @@ Result<void> Holds::commit_and_release(const Call& call, Request& request) {
   for (const std::string& key : deletes) writes.success.emplace_back(Delete{.key = key});
   for (const Op& write : writes.success) last->then(write);
   keys.append_range(deletes);
-  // A permit's run ends with the write, so no successor repeats that if the release fails.
+  // Delete the run in the same transaction, so that nobody repeats it if the release fails.
   for (const std::string& key : held_.at(id).run_keys) last->then(Delete{.key = key});
   const auto commit_and_end = [this, keys, last = *last](auto& held) {
     const Result<TxnResult> done =
@@ -746,7 +746,7 @@ Result<GuardedTxn> Holds::txn(RequestId id) const {
 }
 
 std::int64_t Holds::valid_until_ns() {
-  // Read first: a hold that is valid after this line was valid with this time.
+  // Read the deadline first, so that it applies to every hold that the loop below finds valid.
   const Instant until = session_ ? session_->valid_until() : Instant();
   std::vector<RequestId> lost;
   for (const auto& [id, hold] : held_) {
@@ -754,7 +754,7 @@ std::int64_t Holds::valid_until_ns() {
       lost.push_back(id);
   }
   for (const RequestId id : lost) lose(id);
-  // After an outage, a worker has attempts to give back.
+  // Keep idle workers during an outage, because they have attempts to refund afterwards.
   if (session_ && session_->valid())
     workers_.close_idle(calls_.executor().now(), calls_.options().ttl);
   return std::max(until, Instant()).time_since_epoch().count();
@@ -774,11 +774,11 @@ void Holds::close(std::function<void()> done) {
       std::this_thread::sleep_for(kSubprocessCheck);
     ending.then();
   }
-  // The parent has died with these tasks. Ending their session first would excuse that as an
+  // The parent died with these tasks. Drop them before the session, or that would count as an
   // outage.
   std::erase_if(held_, [this](const auto& each) { return task(each.first) != nullptr; });
   if (!session_) return done();
-  // Revoking the lease removes all keys in one step, before the handles would one by one.
+  // Close the session first: revoking its lease removes all keys at once, not one by one.
   session_->async_close([done = std::move(done)](const Result<void>&) { done(); });
   held_.clear();
 }

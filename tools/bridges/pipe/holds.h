@@ -106,8 +106,8 @@ class Holds {
   void fail(const Wait& wait, Error error);
   void keep(const Wait& wait, Hold hold);
   HeldTask* task(RequestId id) const { return std::get_if<HeldTask>(held_.at(id).handle.get()); }
-  // These keep an endless wait from waiting for a hold of the caller, or of a command such as
-  // `conclave lock` under which the program runs. `check` may block.
+  // These wrap an attempt, so that a wait without a timeout fails instead of deadlocking on a hold
+  // of the caller, or of an enclosing command such as `conclave lock`. `check` may block.
   Attempt after_check(std::function<Result<void>()> check, Attempt attempt);
   Attempt unless_nested(const std::vector<std::string>& names, bool shared, Attempt attempt);
   Attempt unless_own_weight_blocks(const std::string& name, std::int64_t own_weight,
@@ -121,7 +121,7 @@ class Holds {
   // request order, so an older checkpoint cannot overwrite a newer one.
   template <class Kind>
   void use_hold(const Call& call, Hold& hold, std::function<Result<Json>(Kind&)> work);
-  // If hold `id` is a run, of a job or under a permit, gives it up to `end` as use_hold() does.
+  // If hold `id` is a job's or a permit's run, removes it, passes it to `end`, and returns true.
   template <class End>
   bool end_if_run(const Call& call, RequestId id, const End& end);
 

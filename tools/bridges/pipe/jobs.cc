@@ -14,7 +14,7 @@
 namespace conclave::pipe_bridge {
 namespace {
 
-// Asks at each of the job's regular times, until a run begins here. It lasts through outages.
+// Tries to begin the job in each period, until this process gets a run. Retries through outages.
 Result<TickAnswer> await_own_tick(Session& session, const std::string& name,
                                   const OnceOptions& options, const std::stop_token& stop) {
   const std::int64_t every_ms = options.every.count();
@@ -53,7 +53,7 @@ Result<HeldRun> begin_job(Session& session, const std::string& name, const OnceO
 
 Result<void> end_run(HeldRun& held, const std::string& outcome) {
   held.run.lock() = std::move(static_cast<Lock&>(held));
-  // Without the record, the run counts as dead. So it tries for as long as the command does.
+  // A run without a recorded result counts as dead, so retry for as long as `conclave once` does.
   return held.run.finish(outcome == "finished" ? 0 : 1, std::chrono::seconds(60));
 }
 

@@ -11,7 +11,7 @@ struct HeldRun : Lock {
   ActiveRun run;
 };
 
-// Blocks. If no run is due, it fails with not_found, or with `on_schedule` waits until one is.
+// Begins a run, and blocks. If none is due, returns not_found, or waits if `on_schedule` is set.
 Result<HeldRun> begin_job(Session& session, const std::string& name, const OnceOptions& options,
                           bool on_schedule, const AsyncOptions& wait);
 // Records that the run has succeeded if `outcome` is "finished", and otherwise that it has failed.

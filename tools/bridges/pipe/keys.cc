@@ -37,8 +37,8 @@ Result<Json> response_of(const Result<TxnResult>& done) {
                     done->results.front());
 }
 
-// Sends the transaction, under the hold if there is one. It is never cancelled, so that a write
-// ends before the locks are released.
+// Sends the transaction, guarded by the hold if there is one. The transaction is never cancelled,
+// so that a write completes before the locks are released.
 void send_txn(Calls& calls, const While& hold, Txn txn, Handler<TxnResult> done) {
   if (!hold) return calls.client().async_txn(std::move(txn), {}, std::move(done));
   Result<GuardedTxn> guarded = hold();
@@ -69,7 +69,7 @@ Result<void> add_condition(Request& condition, Txn& txn) {
   return condition.check();
 }
 
-// The lease of a put that is to be attached to the session, until the session is known.
+// A placeholder for the session's lease in a put, used until the session is open.
 constexpr LeaseId kSessionLease = -1;
 
 // Adds the write that an element of the list `changes` describes, and appends its key to `keys`.
@@ -83,7 +83,7 @@ Result<void> add_change(Request& change, Txn& txn, std::vector<std::string>& key
   if (change.flag("attach")) {
     put.lease = kSessionLease;
   } else if (change.flag("keep_attached")) {
-    // The key's session may end at any moment. That is a failed condition, and no error.
+    // The key's lease may expire at any time. That must fail a compare, and not cause an error.
     txn.compares.push_back(exists(key));
     put.ignore_lease = true;
   }
@@ -124,11 +124,11 @@ Result<void> access_key(Calls& calls, Holds& holds, const While& hold, const Cal
   }
   if (*ttl == Duration(0)) return Error{Errc::invalid_argument, "ttl must be above 0"};
   if (Result<void> good = holds.check_attachment(key); !good) return good;
-  // Leases outlast keys that are written again, so puts of about the same time share one.
+  // Overwriting a key does not free its lease, so puts at about the same time share one lease.
   const Duration slack = std::chrono::floor<std::chrono::seconds>(*ttl / 100);
   auto send = [&calls, hold, done, ttl = *ttl,
                put = std::get<Put>(operation)](const Result<Grant>& grant) mutable {
-    // Even if the fate of the lease is unknown, the caller has written nothing.
+    // Report `unavailable` even if the grant's outcome is unknown, because no key was written.
     if (!grant && machine::is_transient(grant.error().code))
       return done(Error{Errc::unavailable, grant.error().message});
     if (!grant) return done(grant.error());
@@ -237,7 +237,7 @@ Result<void> await_key_change(Calls& calls, const Call& call, Request& request) 
     watching->outcome = notice.kind == Kind::failed ? notice.error : Result<Json>(Json::object());
     waits->wake();
   };
-  // etcd 3.4 drops a deletion without a word if a watch starts at the compaction's revision.
+  // Start at `seen`, because etcd 3.4 silently drops a deletion at the compaction's revision.
   watching->handle =
       calls.client().store().watch({.key = range.key,
                                     .range_end = range.range_end,
@@ -247,7 +247,7 @@ Result<void> await_key_change(Calls& calls, const Call& call, Request& request) 
   const auto end = [&calls, call, watching, waits](Result<Json> outcome) {
     watching->handle.reset();
     calls.answer(call, std::move(outcome));
-    // The list is still calling us, so it can only be closed afterwards.
+    // Close `waits` later, because it is still running this callback.
     calls.executor().post([waits] { waits->close(); });
   };
   const auto attempt = [watching, end] {

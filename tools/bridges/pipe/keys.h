@@ -7,7 +7,7 @@
 
 namespace conclave::pipe_bridge {
 
-// Makes a transaction under the hold that a request names in `while`. Empty: it names none.
+// Creates a transaction guarded by the hold in the request's field `while`. Empty without one.
 using While = std::function<Result<GuardedTxn>()>;
 
 // Handles `get`, `put` and `delete`. On an error, the caller must send the reply.

@@ -16,7 +16,7 @@
 namespace conclave::pipe_bridge {
 namespace {
 
-// A candidate's key has our tag, or names its lease. Any other key only keeps candidates waiting.
+// Whether the key is a real candidate's: it has our tag or contains its lease id.
 bool leads(const Leader& leader) {
   const std::string& key = leader.key;
   const auto has = [&key](const std::string& id) { return key.contains(id); };
@@ -24,7 +24,7 @@ bool leads(const Leader& leader) {
          has(hex(static_cast<std::uint64_t>(leader.lease))) || has(std::to_string(leader.lease));
 }
 
-// The lease tells leaders apart whose revisions are equal, as they can be after a restore.
+// Includes the lease, because two leaders can have the same revision after a restore.
 std::string version_of(const std::optional<Leader>& leader) {
   if (!leader || !leads(*leader)) return "none";
   return std::to_string(leader->lease) + "-" + std::to_string(leader->mod_revision);
@@ -77,8 +77,8 @@ Result<void> LeaderViews::view(const Call& call, Request& request) {
   return {};
 }
 
-// `last` is the view that has the version `seen`, or else the empty one of a cache that has yet to
-// hear from the cluster.
+// Responds when the view's version differs from `seen`. `last` is the view with that version, or an
+// empty view if the cache has not heard from the cluster yet.
 void LeaderViews::await_view(const Call& call, const Key& key,
                              const std::optional<std::string>& seen, const LeaderView& last) {
   const auto on_view = [this, call, key, seen](const Result<LeaderView>& view) {

@@ -13,7 +13,7 @@
 namespace conclave::pipe_bridge {
 namespace {
 
-// This is below the limit for warnings, so that events never crowd a warning out.
+// Lower than the backlog limit for warnings, so that log events never displace a warning.
 constexpr std::size_t kEventBacklogMaxBytes = std::size_t{256} << 10;
 
 const char* word_for_kind(ClientEvent::Kind kind) {

@@ -19,7 +19,7 @@ Output::Output(int fd)
   ::fcntl(fd_, F_SETFL, former_flags_ | O_NONBLOCK);
 }
 
-// A shell may share the descriptor.
+// Restores the descriptor's flags, because a shell may share the descriptor.
 Output::~Output() {
   ::fcntl(fd_, F_SETFL, former_flags_);
 }

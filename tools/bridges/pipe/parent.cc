@@ -20,10 +20,10 @@ std::string text_after(std::string_view label, const std::string& path) {
 }  // namespace
 
 bool is_parent_stopped() {
-  // /proc may count processes in another namespace than getppid() does.
+  // Avoid getppid(), because /proc may belong to another PID namespace.
   const std::string parent = "/proc/" + text_after("PPid:\t", "/proc/self/status");
   const std::string state = text_after("State:\t", parent + "/status");
-  // The state does not show a freezer. These are the places where systemd and containers mount one.
+  // The state does not show a frozen cgroup, so check the paths that systemd and containers use.
   const std::string root = "/sys/fs/cgroup";
   const std::string events = text_after("0::", parent + "/cgroup") + "/cgroup.events";
   const std::string freezer = root + "/freezer" + text_after(":freezer:", parent + "/cgroup");

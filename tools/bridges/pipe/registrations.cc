@@ -23,7 +23,7 @@ const char* word_for(RegistrationState state) {
   return "withdrawn";
 }
 
-// Waiting does not mend these.
+// Whether the error is about permissions or the login, so that a retry cannot help.
 bool is_denied(const Error& error) {
   return error.reason == ErrorReason::missing_right ||
          error.reason == ErrorReason::login_required || error.reason == ErrorReason::login_refused;
@@ -129,7 +129,7 @@ bool Registrations::update(Announced& announced) {
                    {"lost", registration.why_lost().has_value()},
                    {"guard", guard_of(registration.still_registered())}};
   if (std::exchange(announced.reported, state) == state) return false;
-  // A loss must not wait for the next tick, by which the instance may be back.
+  // Report a loss at once, because the instance may have registered again by the next tick.
   announced.on_lost = std::make_unique<std::stop_callback<Executor::Task>>(
       registration.lost(), [this] { calls_.executor().post([this] { report_states(); }); });
   return true;
@@ -145,7 +145,7 @@ void Registrations::report_states() {
 }
 
 void Registrations::close() {
-  // What the store has not confirmed ends with the lease.
+  // Ignore errors: an instance that could not be withdrawn disappears when its lease expires.
   if (registry_) static_cast<void>(registry_->close());
 }
 

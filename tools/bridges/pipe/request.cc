@@ -31,7 +31,7 @@ Result<Request> Request::parse(std::string_view line) {
   return request;
 }
 
-// Moves the value. A copy would recurse, however deeply the sender has nested it.
+// Moves the value out, because copying deeply nested JSON could overflow the stack.
 Json Request::take(const char* field) {
   const auto found = fields_.find(field);
   if (found == fields_.end()) return nullptr;

@@ -41,7 +41,7 @@ namespace {
 
 constexpr int kProtocol = 1;
 constexpr std::size_t kLineMaxBytes = std::size_t{4} << 20;
-// While more than this waits for the reader, no further request is read.
+// No further request is read while more than this many bytes of output are buffered.
 constexpr std::size_t kOutputMaxBytes = std::size_t{16} << 20;
 constexpr int kParentCheckMs = 200;
 constexpr std::chrono::milliseconds kStoppedCheck{50};
@@ -87,7 +87,7 @@ class Server {
     calls_.executor().post([this] { tick(); });
   }
 
-  // From the main thread. The requests behind a change of the endpoints wait for that change.
+  // Called on the main thread. Requests that follow `set_endpoints` wait until it has finished.
   void submit(Batch requests) {
     Batch part;
     for (Result<Request>& request : requests) {
@@ -107,7 +107,7 @@ class Server {
     if (event.kind == ClientEvent::Kind::connected) calls_.note_connected(event.endpoint);
   }
 
-  // From the main thread. Answers the open requests, and releases everything.
+  // Called on the main thread. Cancels the open requests, and releases everything.
   void close() {
     const auto closed = std::make_shared<std::promise<void>>();
     calls_.executor().post([this, closed] {
@@ -124,8 +124,8 @@ class Server {
   }
 
  private:
-  // It waits while the loop thread is behind, so that a flood of requests
-  // cannot delay the renewals.
+  // Passes the requests to the loop thread. Blocks while that thread is behind, so that a flood of
+  // requests cannot delay the lease renewals.
   void post(Batch requests) {
     room_.acquire();
     calls_.executor().post([this, batch = std::make_shared<Batch>(std::move(requests))] {
@@ -246,7 +246,7 @@ class Server {
     return {};
   }
 
-  // Client::set_endpoints() blocks, so it is left to submit().
+  // Client::set_endpoints() blocks, so submit() runs the change on the main thread.
   Result<void> set_endpoints(const Call& call, Request& request) {
     const std::vector<std::string> endpoints = request.texts("endpoints");
     if (Result<void> good = request.check(); !good) return good;
@@ -264,7 +264,7 @@ class Server {
   void tick() {
     const bool is_stopped = is_parent_stopped();
     calls_.guide_reader();
-    // Ticks must not pile up without bound behind a reader that has stopped.
+    // Skip the tick if the program has stopped reading, so that ticks do not pile up.
     if (calls_.output().backlog_bytes() <= 2 * kOutputMaxBytes) {
       registrations_.report_states();
       leaders_.send_copies();
@@ -274,8 +274,8 @@ class Server {
         event["refusal"] = refusal->message;
       calls_.output().send(event);
     }
-    // This thread renews all sessions, so it stands still while the parent does. When the parent
-    // wakes, it finds the tick above, and so does not take this process for hung.
+    // Block this thread while the parent is stopped, so that no session is renewed. When the parent
+    // resumes, it reads the tick above, and so does not consider this process hung.
     while (is_stopped && is_parent_stopped()) {
       holds_.watch_subprocesses();  // They may not have been stopped with the parent.
       std::this_thread::sleep_for(kStoppedCheck);
@@ -298,7 +298,7 @@ class Server {
   std::counting_semaphore<2> room_{2};  // for batches that the loop thread has not handled
 };
 
-// A forked copy of the parent may keep the input open, so the parent itself is watched too.
+// Reads until the input ends or the parent exits. A fork of the parent may keep the input open.
 void read_requests(Server& server, Output& output, pid_t parent) {
   LineReader reader;
   std::vector<char> bytes(std::size_t{64} << 10);
@@ -321,7 +321,7 @@ void read_requests(Server& server, Output& output, pid_t parent) {
   }
 }
 
-// Gives up when the reader has taken nothing for a second.
+// Flushes the output. Gives up if the program reads nothing for a second.
 void write_last_responses(Output& output) {
   pollfd writable{STDOUT_FILENO, POLLOUT, 0};
   while (output.backlog_bytes() > 0 && ::poll(&writable, 1, 1000) > 0) output.flush();
@@ -333,13 +333,13 @@ Result<void> serve(ServeOptions options) {
   const pid_t parent = ::getppid();
   session::holder_pid = parent;
   ::signal(SIGPIPE, SIG_IGN);
-  // A service manager signals all processes of a service at once. The parent may still be working
-  // under its locks then, so only its end may release them.
+  // A service manager signals all of a service's processes at once, while the parent may still be
+  // working under its locks. So ignore the signals, and release the locks when the parent exits.
   if (::isatty(STDIN_FILENO) == 0) {
     for (const int signal : {SIGINT, SIGTERM, SIGHUP}) ::signal(signal, SIG_IGN);
   }
   Output output(STDOUT_FILENO);
-  // Standard error may be a pipe that nobody reads.
+  // Never write to stderr, which may be a pipe that nobody reads.
   options.client.on_request_failed = nullptr;
   options.client.on_clusters_differ = [&output](const std::string& line) { output.warn(line); };
   options.client.on_warning = options.client.on_clusters_differ;
@@ -347,7 +347,7 @@ Result<void> serve(ServeOptions options) {
     output.warn("the cluster refuses the login: " + error.message);
   };
   EventLog events(output);
-  // The client ends its waits when it is destroyed, and their handlers need the server.
+  // Declared before the client, whose destructor runs handlers that use the server.
   std::optional<Server> server;
   options.client.on_event = [&events, &server](const ClientEvent& event) {
     events.report(event);

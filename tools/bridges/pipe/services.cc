@@ -10,11 +10,11 @@
 namespace conclave::pipe_bridge {
 namespace {
 
-// A directory asks the cluster every 5 s.
+// A directory polls the cluster every 5 s, so older data than this indicates an outage.
 constexpr Duration kCurrentAgeMax = std::chrono::seconds(10);
-// A large service that changes often must not keep the sender busy with its copies.
+// Throttles `copy` events, so that a large, busy service does not overload the program.
 constexpr Duration kCopyPausePerInstance = std::chrono::milliseconds(1);
-// With `in_background`, requests wait for the first view until this long after the directory began.
+// With `in_background`, requests wait for the first view only this long after the directory opens.
 constexpr Duration kFirstViewWait = std::chrono::milliseconds(1500);
 
 std::string identity_of(const DirectoryOptions& options) {
@@ -182,7 +182,7 @@ void Services::with_service(const Call& call, const Pointer& followed,
   if (followed->directory && followed->directory->view()) {
     if (auto view = followed->directory->view(); view != followed->view) {
       followed->view = std::move(view);
-      // A counter would repeat the versions that the sender has from an earlier process.
+      // Use the clock, because a counter would repeat the versions of an earlier pipe process.
       followed->version = std::to_string(calls_.executor().now().time_since_epoch().count());
     }
     send_copy(*followed);
@@ -229,7 +229,7 @@ void Services::open(const Pointer& followed) {
       followed->is_opening = false;
       const Result<void> outcome = *opened ? Result<void>() : opened->error();
       if (followed->closed.stop_requested()) {
-        // Nobody wants the directory any more, and a cancellation says nothing about the cluster.
+        // The service was closed. Ignore the result, because a cancellation is not an outage.
       } else if (outcome && followed->options.in_background) {
         followed->directory = std::move(**opened);
       } else if (outcome || !machine::is_transient(outcome.error().code)) {

@@ -17,7 +17,7 @@ class Shards {
   // These handle `join` and `give_back`. On an error, the caller must send the reply.
   Result<void> join(const Call& call, Request& request);
   Result<void> give_back(const Call& call, Request& request);
-  // Errors: not_held, if the request `id` is no member of a group.
+  // Returns a transaction guarded by the shard. Fails with not_held if `id` is not a member.
   Result<GuardedTxn> txn(RequestId id, const OwnedShard& shard) const;
 
  private:

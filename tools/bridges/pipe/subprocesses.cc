@@ -24,25 +24,25 @@
 namespace conclave::pipe_bridge {
 namespace {
 
-// A mark identifies the program, and ends in this many bits of milliseconds since the boot.
+// A mark's high bits identify the program. This many low bits hold the milliseconds since boot.
 constexpr unsigned kTimeBits = 40;
 
-// Programs in different containers can have the same process id.
+// Mixes in the PID namespace, because programs in different containers can have the same pid.
 rlim_t tag_of(pid_t program) {
   struct stat space {};
   ::stat("/proc/self/ns/pid", &space);
   return (static_cast<rlim_t>(program) + space.st_ino * 2'654'435'761) % (1U << 23U);
 }
 
-// A small maximum would leave too few marks to tell one program from another. A mark in
-// RLIMIT_RTTIME amounts to years of processor time, so it limits nothing either.
+// Returns the resource limit that stores the mark. RLIMIT_LOCKS can hold a mark only if it has no
+// maximum. In RLIMIT_RTTIME, a mark amounts to years of CPU time, so it restricts nothing.
 auto marked_limit() {
   rlimit locks{};
   ::getrlimit(RLIMIT_LOCKS, &locks);
   return locks.rlim_max == RLIM_INFINITY ? RLIMIT_LOCKS : RLIMIT_RTTIME;
 }
 
-// The kernel may need seconds to close a dead process's files, and only then orphans its children.
+// Detects an exit early: the kernel may need seconds to close files before it reparents children.
 bool is_exiting(pid_t process) {
   constexpr unsigned kExitingFlag = 4;  // PF_EXITING, in the seventh field after the name
   const std::string stat = read_file(formatted("/proc/{}/stat", process)).value_or("");
@@ -70,7 +70,7 @@ std::vector<pid_t> children_of(pid_t process) {
   return children;
 }
 
-// These start in whichever thread first needs them: two of Python's multiprocessing, and we.
+// Whether all threads share the process: a multiprocessing helper, or a `conclave pipe`.
 bool is_helper(pid_t process) {
   using namespace std::string_literals;
   const std::string words = read_file(formatted("/proc/{}/cmdline", process)).value_or("");
@@ -78,7 +78,7 @@ bool is_helper(pid_t process) {
          words.contains(".forkserver import main") || words.contains("\0pipe\0--ttl="s);
 }
 
-// Adds the descendants, and keeps the processes that run and may be signalled.
+// Returns the processes and their descendants that are still running and that we may signal.
 std::vector<pid_t> running_trees(std::vector<pid_t> processes) {
   if (processes.empty()) return {};
   for (std::size_t i = 0; i < processes.size(); ++i) {
@@ -102,7 +102,7 @@ std::uint64_t mark_subprocesses(pid_t program) {
 }
 
 void end_subprocesses(pid_t program, std::uint64_t first, Duration ttl) {
-  // The input also ends at an exec(), and then the program lives on.
+  // The input also closes when the program calls exec(). If it stays alive, kill nothing.
   for (int waited_ms = 0; ::getppid() == program && !is_exiting(program); ++waited_ms) {
     if (waited_ms == 1000) return;
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
@@ -113,7 +113,7 @@ void end_subprocesses(pid_t program, std::uint64_t first, Duration ttl) {
            mark.rlim_cur < first || mark.rlim_cur >> kTimeBits != first >> kTimeBits;
   };
   const Instant began = BootClock::now();
-  // One pass may miss a process that is forked during it.
+  // Require two empty passes, because a pass may miss a process that is forked meanwhile.
   for (int pass = 0, empty_passes = 0; empty_passes < 2 && BootClock::now() < began + ttl; ++pass) {
     std::vector<pid_t> left = running_processes();
     std::erase_if(left, is_spared);
@@ -133,7 +133,7 @@ std::vector<pid_t> subprocesses_of(const GuardedThread& thread) {
   std::erase_if(own, [&thread](pid_t child) {
     return std::ranges::contains(thread.spare, child) || is_helper(child);
   });
-  // A process may have ended, and a stranger may have its id by now.
+  // Check each forked pid's parent, because an unrelated process may have reused the pid.
   for (const pid_t server : thread.forked.empty() ? std::vector<pid_t>() : children_of(program)) {
     for (const pid_t child : children_of(server)) {
       if (std::ranges::contains(thread.forked, child) && is_helper(server)) own.push_back(child);

@@ -42,8 +42,8 @@ Json queue_status_json(const TaskQueueStatus& status) {
           {"exists", status.exists}};
 }
 
-// With `wait_until`, it reads again until no task is unfinished. TaskQueue::wait() would occupy a
-// thread for hours, and the other blocking calls would have to wait behind it.
+// With `wait_until`, polls until no task is unfinished. TaskQueue::wait() is avoided because it
+// would occupy a worker thread for hours, and delay the other blocking calls.
 void answer_with_queue_status(Calls& calls, const Call& call, std::optional<Instant> wait_until) {
   if (call.stop.stop_requested())
     return calls.answer(call, Error{Errc::cancelled, "the wait was cancelled"});
@@ -67,7 +67,7 @@ void answer_with_queue_status(Calls& calls, const Call& call, std::optional<Inst
       calls.answer(call, Error{Errc::unavailable, read.error().message, read.error().reason});
     }
   };
-  // Even a time-out that has passed allows one reading.
+  // Allow time for one read, even if the timeout has already expired.
   const Instant last_response_at = std::max(wait_until.value_or(Instant::max()),
                                             calls.executor().now() + 2 * kQueueStatusInterval);
   calls.client().store().txn(tasks::status_txn(tasks::Keys(call.name)),
@@ -80,7 +80,7 @@ Result<std::int64_t> retry_failed_tasks(const TaskQueue& queue) {
   return status ? queue.retry_failed() : status.error();
 }
 
-// Call it after the request's other fields have been read.
+// Reads and validates the queue's name. Call this after reading the request's other fields.
 Result<void> read_queue_name(const Calls& calls, Call& call, Request& request) {
   call.name = request.needed_text("name");
   if (Result<void> good = request.check(); !good) return good;

@@ -13,7 +13,7 @@ namespace {
 
 using Part = Template::Part;
 
-// Lists within lists multiply, even if they write nothing.
+// Limits the iterations of sections, which multiply when nested, even if they write nothing.
 constexpr std::size_t kRepeatsMax = 10'000'000;
 // Each tag, text and line end is a step, and a long or deeply nested one counts as several.
 constexpr std::size_t kStepsMax = 30'000'000;
@@ -47,11 +47,11 @@ class Filler {
     scopes_.pop_back();
   }
 
-  // Writes a service, or copies what it has written the last time.
+  // Renders the section for one service, or reuses its cached text if nothing has changed.
   void write_service(const Part& section, const Value& service) {
     std::string& text = filled_.text;
     const std::size_t begin = text.size();
-    // end_line() may remove blanks that stand before the service's text, or note a missing value.
+    // Skip the cache if end_line() may remove preceding blanks or record a missing value.
     const bool begins_line = line_begin_ == begin;
     const bool stands_alone =
         missing_on_line_.empty() && !section.uses_outer_scope && scopes_.size() == 1 &&
@@ -111,7 +111,7 @@ class Filler {
     line_begin_ = text.size();
   }
 
-  // `asked`: the name of the value in its object.
+  // Looks up the tag's name. If the name refers to a key, `asked` receives the key's name.
   Value find(const Part& part, std::string* asked = nullptr) const {
     if (part.text == ".") return *scopes_.back();
     for (auto frame = scopes_.rbegin(); frame != scopes_.rend(); ++frame) {
@@ -133,7 +133,7 @@ class Filler {
     return {};
   }
 
-  // Whether the name is one of an object's, such as those of the metadata.
+  // Whether the name may be a member of an object, such as the metadata, and so may be absent.
   bool may_be_absent(const Part& part) const {
     const auto has_it = [&part](const Value* owner) {
       return owner->type == Type::object ||
@@ -169,7 +169,7 @@ class Filler {
       return fail(part, tag_text(part) + " is not among those of --service");
     }
     note_list(found);
-    // These are copied or listed in full, even if the section is then left out.
+    // Count the cost of copying or listing the value, which arises even if the section is skipped.
     steps_ += found.text.size() / kBytesPerStep;
     if (found.type == Type::shares) steps_ += found.instances.size();
     if (found.type == Type::services && input_.view) steps_ += input_.view->services().size();
@@ -216,7 +216,7 @@ class Filler {
     }
   }
 
-  // Ends when `visit` returns false.
+  // Calls `visit` for each item of `list`, until `visit` returns false.
   template <class Visit>
   void for_each_item(const Value& list, const Visit& visit) const {
     const auto each = [&visit](const auto& items, const auto& value_of) {

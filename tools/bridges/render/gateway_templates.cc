@@ -3,12 +3,12 @@
 namespace conclave::render {
 namespace {
 
-// These templates use only labels, addresses and weights. None of them can have a character that
-// ends a word, so nothing in the store can add a directive.
+// These templates use only labels, addresses and weights. Those values cannot contain a delimiter,
+// so no data in the store can inject a directive.
 
-// nginx repeats a GET that gets no answer on every server, and then counts them all as failed. So
-// each instance is also a backup that never counts as failed. A lone server needs none.
-// A request on an idle connection to a dead machine would hang, so such connections close soon.
+// nginx retries an unanswered GET on every server, and then marks all of them as failed. So unless
+// there is only one instance, each is also listed as a backup that never fails. Idle connections
+// close quickly, because a request on a connection to a dead host would hang.
 constexpr std::string_view kNginx = R"(# Written by conclave render.
 worker_processes auto;
 events {
@@ -50,9 +50,9 @@ http {
 }
 )";
 
-// A check resets its connection before the handshake ends, so it does not bother the program.
-// HAProxy answers 503 if all servers are down, so each instance is also a backup that never is.
-// Its time to read a backend grows with the square of the lines, so a large one has only a sample.
+// A check resets its connection before the handshake ends, so the application never sees it.
+// HAProxy responds with 503 if all servers are down, so each instance is also an unchecked backup.
+// HAProxy parses a backend in quadratic time, so a large backend gets only a sample of backups.
 constexpr std::string_view kHaproxy = R"(# Written by conclave render.
 defaults
   mode http
@@ -130,9 +130,9 @@ constexpr std::string_view kCaddy = R"(# Written by conclave render.
 }
 )";
 
-// A time-out for connecting would clash with one that the user has set, so these three templates
-// can only advise it. HAProxy's `check` would turn on an `option httpchk` of the user's defaults,
-// and backups would overrule the user's checks.
+// The next three templates only recommend a connect timeout, because setting one would clash with
+// the user's. HAProxy's `check` is omitted, as it would activate a default `option httpchk`.
+// Backups are optional, because they would override the user's checks.
 constexpr std::string_view kNginxUpstreams = R"(# Written by conclave render. Use in a location:
 #   proxy_pass http://NAME;
 #   proxy_set_header Host $host;

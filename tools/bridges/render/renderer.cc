@@ -8,8 +8,8 @@
 namespace conclave::render {
 namespace {
 
-// A shell line may succeed later, and a host name resolve, without any change in the store. The
-// first attempt comes soon: the check may have failed for a name that has only just gone.
+// Retry on a timer, because a command may succeed or a name may resolve without a store change. The
+// first retry comes soon, because the check may have failed on a name that just vanished.
 constexpr Duration kFirstRetry = std::chrono::seconds(1);
 constexpr Duration kRetry = std::chrono::seconds(10);
 constexpr Duration kIdle = std::chrono::hours(1);
@@ -77,8 +77,8 @@ Result<void> Renderer::update(RenderInput input) {
   return written;
 }
 
-// Some gateways refuse a whole configuration because of one host name without an address. So no
-// new file has such a name, not even for --min.
+// Some gateways reject the whole configuration if one host name does not resolve. So a new file
+// never contains an unresolvable name, even if --min would keep the instance.
 Result<Filled> Renderer::fill_with_services(RenderInput input,
                                             const std::optional<std::string>& old) {
   const std::set<std::string> announced = named_hosts(input);
@@ -94,8 +94,8 @@ Result<Filled> Renderer::fill_with_services(RenderInput input,
   adopt(last_instances_.add_to(input.view));
   if (Result<void> enough = check_enough(input, options_.min); !enough) return enough.error();
   if (input.view == found_ || dead.empty()) return template_.fill(input, &fragments_);
-  // If an instance is still announced, the name servers may be at fault, and the gateway still has
-  // its address. That alone is no reason for a new file.
+  // If an instance is still registered, the name servers may be at fault, and the gateway still has
+  // its address. So do not rewrite the file only to remove that instance.
   std::set<std::string> gone = dead;
   std::erase_if(gone, [&announced](const std::string& host) { return announced.contains(host); });
   adopt(without_hosts(input.view, gone));
@@ -116,7 +116,7 @@ Result<void> Renderer::write(const Filled& filled, const std::optional<std::stri
     const bool is_recorded = record.digests.contains(*fresh.digests.begin()) &&
                              record.present_keys == fresh.present_keys &&
                              record.lists == fresh.lists;
-    // Without the record, the worst is one copy too many.
+    // Ignore a failure: without the record, we only make one unnecessary backup.
     if (!is_recorded) static_cast<void>(file_.write_record(fresh.encode()));
     return {};
   }
@@ -180,8 +180,8 @@ Result<void> Renderer::save(const std::string& text) {
   return {};
 }
 
-// A process that was killed, or found the disk full, may have left a file in place that the gateway
-// would not start with.
+// Completes an interrupted --check-installed. A process that was killed or ran out of disk space
+// may have left a file in place with which the gateway cannot start.
 Result<void> Renderer::finish_check() {
   const std::optional<std::string> fallback = file_.read_fallback();
   if (!fallback) return {};
@@ -226,7 +226,7 @@ Result<void> Renderer::load(Instant now) {
                                          std::to_string(kReloadRefusedStatus) +
                                          "); SIGHUP ends the back-off"};
   if (back_off_.waits(now)) return refusal;
-  // An earlier process may have died before it knew the result.
+  // Check an old file again, because an earlier process may have died during the check.
   Result<void> good = is_new_ ? Result<void>() : file_.check_installed();
   if (!good) return good;
   file_.mark_reload(true);
@@ -236,16 +236,16 @@ Result<void> Renderer::load(Instant now) {
   const bool is_refused = !good && good.error().code == Errc::would_block;
   back_off_ = is_refused ? back_off_.after_refusal(now) : BackOff();
   if (good || good.error().code == Errc::cancelled) return good;
-  // The command's status for timed_out or would_block would blame the store.
+  // Return `refused`: the exit statuses for timed_out and would_block would blame the store.
   return is_refused && !options_.once ? refusal : Error{Errc::refused, good.error().message};
 }
 
-// That no new file can be made, perhaps for days, must not keep the last one from the gateway.
+// Loads the last file that was written, because writing a new one may keep failing for days.
 void Renderer::load_earlier_file(Instant now) {
   if (reload_.is_done) return;
   const Result<std::optional<std::string>> present = file_.read();
   const Digest digest = digest_of(present ? present->value_or("") : "");
-  // A text of somebody else's may be half finished.
+  // Do not load a file that somebody else wrote, because it may be half finished.
   if (!Record::decode(file_.read_record()).digests.contains(digest)) return;
   if (const Result<void> good = load(now); !good) {
     warnings_.insert(options_.path + " is not loaded: " + good.error().message);

@@ -12,19 +12,19 @@
 namespace conclave::render {
 namespace {
 
-// The old file is searched for the line of each.
+// Limits the newly missing keys, because each needs a search through the old file.
 constexpr int kNewlyMissingMax = 1000;
 constexpr std::size_t kMissingLinesBytesMax = std::size_t{64} << 20;  // a line counts for each key
 
 enum class OldLine : std::uint8_t { none, without_value, with_value };
 
-// Any line may begin or end with blanks and signs: only a word tells one line from the others.
+// Whether the text has a letter or digit. Blanks and punctuation alone cannot identify a line.
 bool has_word(std::string_view text) {
   return std::ranges::any_of(text, [](unsigned char c) { return c >= 0x80 || std::isalnum(c); });
 }
 
-// Each line of `old_lines` has a line end before it and after it. `before` is what `line` has
-// before the missing value.
+// Looks for `line`, which lacks a value, in the old file. `before` is the part of `line` that
+// precedes the value. Each line in `old_lines` must have a newline before and after it.
 OldLine line_in(const std::string& old_lines, const std::string& line, const std::string& before) {
   // Unlike find(), memmem() takes linear time.
   const auto has = [&old_lines](const std::string& text) {
@@ -37,7 +37,7 @@ OldLine line_in(const std::string& old_lines, const std::string& line, const std
   }
   if (!has("\n" + before)) return OldLine::none;
   if (has("\n" + line + "\n")) return OldLine::without_value;
-  // Later values of the line may have changed. No value begins with what separates it from them.
+  // Later values on the line may have changed, so look for the separator right after `before`.
   const std::size_t next = line.find_first_not_of(" \t\"',;", before.size());
   const bool is_separated = next != std::string::npos && next > before.size();
   return is_separated && has("\n" + line.substr(0, next + 1)) ? OldLine::without_value
@@ -155,7 +155,7 @@ Result<void> check_lists(const Filled& filled, const std::optional<std::string>&
 
 Result<void> check_template(const Template& text, const std::optional<std::string>& old,
                             const Values& values) {
-  // Another --set can switch off a section at the end, which leaves the beginning of the old file.
+  // A final section can be disabled by --set, which would look like a truncated template.
   if (text.uses_store() || text.ends_with_section() || !old) return {};
   // A file that was being saved during a crash may end with zeros.
   const auto content_of = [](std::string all) {
@@ -167,7 +167,7 @@ Result<void> check_template(const Template& text, const std::optional<std::strin
   const std::string made = content_of(filled->text);
   const std::string before = content_of(*old);
   if (made == before || !old->starts_with(made)) return {};
-  // A shorter value of --set in the last line also gives the beginning of the old file.
+  // A shorter --set value in the last line also yields a prefix of the old file, so allow that.
   const bool has_tags = !text.warnings({}).empty();
   if (has_tags && before.find('\n', made.size()) == std::string::npos) return {};
   return Error{Errc::invalid_argument,

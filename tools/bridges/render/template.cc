@@ -12,8 +12,8 @@
 #include "conclave/base/text/numbers.h"
 #include "conclave/render/template_part.h"
 
-// The library parses. It would also fill in, but it takes a wrong name for an empty text, and needs
-// a copy of all data for each change.
+// We use only the Mustache library's parser. Its renderer would treat a mistyped name as empty
+// text, and would need a copy of all data for each change.
 namespace conclave::render {
 
 namespace {
@@ -21,7 +21,7 @@ namespace {
 namespace mustache = kainjow::mustache;
 using Part = Template::Part;
 
-// Both the parser and the code below descend by recursion.
+// Limits the nesting of sections, because the parser and the code below are recursive.
 constexpr std::size_t kDepthMax = 100;
 constexpr std::size_t kWarningsMax = 20;
 constexpr std::string_view kJsonWord = "json ";
@@ -37,8 +37,8 @@ bool needs_member(Type type) {
   return type == Type::service_by_name || type == Type::tag_by_name;
 }
 
-// The position of the first section beyond kDepthMax. The library has no limit, so this finds the
-// tags as the library does, and leaves all other mistakes to it.
+// Returns the position of the first section nested deeper than kDepthMax. The library has no depth
+// limit, so this scans the tags first. All other errors are left to the library.
 std::optional<std::size_t> too_deep_section(std::string_view text) {
   std::string open = "{{";
   std::string close = "}}";
@@ -135,7 +135,7 @@ class Reader {
     return field.type == Type::object || needs_member(field.type);
   }
 
-  // Type::absent: only the data can tell. nullopt: they can never have the name.
+  // Returns the tag's type: Type::absent if it depends on the data, or nullopt for an invalid name.
   std::optional<Type> type_of(const Part& part) const {
     if (part.text == ".") {
       return *std::find_if(scopes_.rbegin(), scopes_.rend(), [](Type s) { return s != Type::no; });
@@ -170,7 +170,7 @@ class Reader {
   std::vector<Type> scopes_{Type::root};
 };
 
-// Skips a section on a name that --set does not give: the template expects that.
+// Collects the inserted set.NAME tags that lack a value, except in sections that are skipped.
 void collect_unset(const Part& section, const Values& values, std::map<std::string, int>& lines) {
   for (const Part& part : section.parts) {
     const bool is_unset =
@@ -219,7 +219,7 @@ Result<Template> Template::parse(std::string_view text, Data data) {
       text.find(std::string_view("{\0{\0", 4)) != std::string_view::npos) {
     return Error{Errc::invalid_argument, "it is in UTF-16; save it as UTF-8"};
   }
-  // Editors add this mark unasked, and gateways take it for a part of the first word.
+  // Editors add a byte order mark, which gateways would treat as part of the first word.
   if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
   Reader reader(text, data);
   if (const std::optional<std::size_t> position = too_deep_section(text)) {

@@ -12,23 +12,23 @@
 namespace conclave::xds {
 namespace {
 
-// Less than the 15 s after which a gRPC client takes a resource for absent.
+// Shorter than the 15 s after which a gRPC client considers a resource absent.
 constexpr Duration kStartingTime = std::chrono::seconds(10);
-// A client that is up to date has repeated its request with the last nonce by then.
+// Within this time, a client that is up to date has repeated its request with the latest nonce.
 constexpr Duration kAcknowledgingTime = std::chrono::seconds(2);
-// How long a bridge that is cut off keeps a proxy. A proxy that starts has all it needs by then.
+// How long a proxy stays connected during a store outage. A new proxy is configured by then.
 constexpr Duration kCutOffStreamTime = std::chrono::seconds(2);
-// More assignments go into further responses: gRPC's clients take 4 MiB at most.
+// Further assignments go into later responses, because gRPC clients accept at most 4 MiB.
 constexpr std::size_t kResponseBytesEnough = std::size_t{1} << 20;
-// Such a response never waits, so that a change of a large service does not delay the others.
+// Responses up to this size are never queued, so a large service does not delay small ones.
 constexpr std::size_t kSmallResponseBytes = std::size_t{8} << 10;
-// What a subscribed name takes in the sets and maps, apart from its characters.
+// The memory overhead of one subscribed name in the sets and maps, excluding its characters.
 constexpr std::size_t kBytesOfName = 256;
 constexpr std::size_t kWarningsMax = 100;
 constexpr std::size_t kWarningBytesMax = 2000;
 constexpr std::size_t kNodeBytesMax = 256;
 
-// Whether a client can take the name. One that it cannot would make it reject the whole response.
+// Whether clients accept the name. One invalid name makes a client reject the whole response.
 bool is_resource_name(const std::string& name) {
   return !name.empty() && !name.starts_with("xdstp:") && is_utf8(name) &&
          std::ranges::none_of(name, is_ascii_control);
@@ -48,7 +48,7 @@ Digest digest_of_names(const auto& names) {
 std::string version_of(std::size_t count, Digest digest) {
   return std::to_string(count) + "-" + hex(digest);
 }
-// 0 for a version of another server.
+// Returns the number of resources in a version string, or 0 if another kind of server made it.
 std::size_t count_in(std::string_view version) {
   const std::size_t dash = version.find('-');
   return dash == version.npos ? 0 : parse_integer<std::size_t>(version.substr(0, dash)).value_or(0);
@@ -72,7 +72,7 @@ void Ads::show(std::shared_ptr<const DirectoryView> view) {
     const std::shared_ptr<const ServiceView> service = view_->service(name);
     const bool is_other = clusters_.show(name, *service);
     has_other_clusters = has_other_clusters || is_other;
-    // Envoy does not use a new or changed cluster until it gets its assignment, even the same one.
+    // Envoy uses a new or changed cluster only after it gets the assignment, even if unchanged.
     if (subscribers_.contains(name) && (assignments_.show(name, service) || is_other)) {
       send_again(name);
     }
@@ -133,7 +133,7 @@ void Ads::on_timer(Instant now) {
       stream.earlier_clusters = 0;
       due_.insert(id);
     }
-    // gRPC for Java does not acknowledge a type of which it wants nothing at the moment.
+    // Apply deferred names now: gRPC for Java sends no ACK for a type it no longer subscribes to.
     for (const Type type : kTypes) {
       auto& deferred = stream.of(type).deferred;
       if (!deferred || now < stream.waits_since + kAcknowledgingTime) continue;
@@ -154,7 +154,7 @@ void Ads::on_timer(Instant now) {
 void Ads::open(Instant now, StreamId id, std::string peer) {
   streams_.emplace(id, Stream{.peer = std::move(peer), .opened_at = now, .waits_since = now});
   if (streams_.size() <= limits_.streams) return;
-  // Streams that ask for nothing must not keep out those that do.
+  // Evict a stream that has sent no request, so that idle streams cannot lock out real clients.
   const auto idle = std::ranges::min_element(
       streams_, {}, [](const auto& one) { return std::pair(one.second.has_asked, one.first); });
   end(idle->first, {Errc::resource_exhausted,
@@ -198,7 +198,7 @@ Result<void> Ads::handle(StreamId id, Stream& stream, const wire::DiscoveryReque
     return Error{Errc::invalid_argument, "its request has no type_url"};
   const std::optional<Type> type = type_of(request.type_url());
   if (!type) {
-    // The stream goes on: it carries the client's other types, too.
+    // Keep the stream open, because it also carries the client's other resource types.
     if (!std::exchange(stream.has_asked_unknown, true)) {
       warn(stream, "asks for a type that the bridge does not serve: " + request.type_url());
     }
@@ -279,7 +279,7 @@ void Ads::unsubscribe(StreamId id, const std::string& service) {
 }
 
 std::set<StreamId> Ads::take_due() {
-  // One turn at a time, since the size of its response decides whether there is room for another.
+  // Wake one stream at a time, because its response's size decides whether another one fits.
   while (due_.empty() && !waiting_.empty() && unread_bytes_ < limits_.unread_bytes) {
     if (const auto next = streams_.find(waiting_.front()); next != streams_.end()) {
       next->second.is_waiting = false;
@@ -310,12 +310,12 @@ std::optional<std::string> Ads::take_response(Instant now, StreamId id) {
   for (const Type type : kTypes) {
     Subscription& subscription = stream.of(type);
     if (!subscription.is_due && subscription.unsent.empty()) continue;
-    // If services change faster than the client acknowledges, all of its nonces are outdated.
+    // Apply deferred names now: a client that ACKs slowly may never send a current nonce.
     if (auto names = std::exchange(subscription.deferred, std::nullopt)) {
       subscribe(id, stream, type, std::move(*names));
     }
-    // Envoy pauses ever longer between streams that bring no response, for up to 30 s. A response
-    // without assignments or routes changes nothing, but keeps those pauses short.
+    // Envoy backs off for up to 30 s between streams that bring no response. A response without
+    // assignments or routes changes nothing, but resets that backoff.
     const bool is_kept = !subscription.kept_version.empty();
     if (is_kept && (is_sent_whole(type) || stream.responses > 0)) continue;
     const auto body = is_kept               ? Body{}
@@ -360,7 +360,7 @@ std::optional<Ads::Body> Ads::whole_body(Stream& stream, Type type) {
     body.resources += clusters_.all().bytes;
     body.count += clusters_.size();
     body.digest += clusters_.all().digest;
-    // The clusters may differ from those of an earlier stream, and then need their assignments.
+    // Resend all assignments, because the clusters may differ from those of an earlier stream.
     Subscription& assignments = stream.of(Type::assignment);
     if (subscription.nonce.empty()) assignments.unsent = assignments.names;
   }
@@ -427,7 +427,7 @@ void Ads::on_written(StreamId id) {
 void Ads::count_memory(Stream& stream) {
   std::size_t bytes = 0;
   const auto add = [&bytes](const auto& names) {
-    // A name is also in `unsent`, in subscribers_ and in assignments_.
+    // Count each name four times: it is also in `unsent`, subscribers_ and assignments_.
     for (const std::string& name : names) bytes += kBytesOfName + 4 * name.size();
   };
   for (const Subscription& subscription : stream.subscriptions) {
@@ -471,7 +471,7 @@ void Ads::warn(const Stream& stream, std::string_view what) {
   warn(formatted("the client {}at {} {}", node, stream.peer, what));
 }
 
-// A client's text must neither begin a line of the log nor steer a terminal.
+// Replaces control characters, so that a client cannot forge log lines or control a terminal.
 void Ads::warn(std::string line) {
   if (warnings_.size() >= kWarningsMax) return;
   line = as_utf8(line.substr(0, kWarningBytesMax));

@@ -15,7 +15,7 @@ namespace {
 
 constexpr Duration kLookupInterval = std::chrono::seconds(10);
 
-// One spelling for each address, by which equal ones are found. Empty: `host` is no IP address.
+// Returns the IP address in canonical form, or "" if `host` is not an IP address.
 std::string canonical_ip(const std::string& host) {
   if (host == "localhost" || !is_bindable_host(host)) return {};
   const std::string ip = normalized_host(host);
@@ -123,7 +123,7 @@ const Encoded* Assignments::with_leaving(const std::string& service, const std::
   return at->second.bytes.empty() ? nullptr : &at->second;
 }
 
-// Of all instances, also of those that get no requests, as far as their addresses are known.
+// Returns the known addresses of all instances, including those that get no requests.
 std::vector<Endpoint> Assignments::addresses_of(const ServiceView& view) const {
   std::vector<Endpoint> endpoints;
   for (const InstancePointer& known : view.instances()) {

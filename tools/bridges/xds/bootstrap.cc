@@ -50,7 +50,7 @@ Json transport_socket(const BootstrapOptions& options) {
   Json& validation = common["validation_context"];
   validation["trusted_ca"]["filename"] =
       options.ca_file.empty() ? kSystemAuthorities : options.ca_file;
-  // Without this, Envoy would take any certificate of the authority.
+  // Match the bridges' names, or Envoy would accept any certificate that the CA has signed.
   for (const HostPort& bridge : options.bridges) {
     Json name;
     name["san_type"] = is_ip(bridge.host) ? "IP_ADDRESS" : "DNS";
@@ -100,7 +100,7 @@ Json services_listener(const HostPort& address) {
   Json manager = typed("filters.network.http_connection_manager.v3.HttpConnectionManager");
   manager["stat_prefix"] = "services";
   manager["strip_any_host_port"] = true;
-  // Instances learn the caller's address, and callers cannot steer Envoy by x-envoy-… headers.
+  // Pass the caller's address to instances, and ignore callers' x-envoy-… headers.
   manager["use_remote_address"] = true;
   manager["upgrade_configs"][0]["upgrade_type"] = "websocket";
   // By default, a WebSocket or a gRPC stream that is silent for five minutes would be closed.

@@ -28,35 +28,35 @@ constexpr std::uint32_t kUnhealthy = 2;
 constexpr std::uint32_t kAnyEndpoint = 1;
 
 constexpr std::uint32_t kConnectTimeoutSeconds = 1;
-// Shorter than the time after which common servers close an idle connection. A request that
-// crossed such a close on the wire would fail.
+// Shorter than the idle timeout of common servers. A request would fail if it were sent just as the
+// server closes the connection.
 constexpr std::uint32_t kIdleTimeoutSeconds = 1;
-// A machine that loses power resets no connection. So Envoy's kernel probes a quiet connection, and
-// closes one on which neither data nor probes are acknowledged.
+// A host that loses power does not reset its connections. So Envoy's kernel probes idle
+// connections, and closes a connection on which neither data nor probes are acknowledged.
 constexpr std::uint32_t kKeepaliveSeconds = 5;
 constexpr std::uint32_t kUnacknowledgedMs = 20'000;
 // Linux's numbers for the socket option TCP_USER_TIMEOUT.
 constexpr std::uint32_t kTcpLevel = 6;
 constexpr std::uint32_t kTcpUserTimeout = 18;
-// As many as the requests that Envoy lets wait for a cluster. By default it retries three at a
-// time, and fails the others that have met a dead instance.
+// Equal to Envoy's limit on a cluster's pending requests. By default Envoy retries only three
+// requests at a time, and fails the other requests that hit a dead instance.
 constexpr std::uint32_t kRetriesAtOnce = 1024;
-// Envoy's default is 1,024, and each open WebSocket or gRPC stream counts.
+// Raised from Envoy's default of 1,024, because each open WebSocket or gRPC stream counts.
 constexpr std::uint32_t kRequestsAtOnce = 65'536;
 constexpr std::uint32_t kRetriesOfRequest = 20;
-// Enough to get past the turns of an instance with the highest weight.
+// Enough picks to find another instance, even if the failed instance has the highest weight.
 constexpr std::uint32_t kPicksForRetry = 256;
 constexpr std::uint32_t kTriesInZone = 3;
 constexpr std::uint32_t kFailuresToEject = 3;
 constexpr std::uint32_t kEjectionSeconds = 30;
 // In percent. Envoy stays in its own zone while a hundredth of the endpoints there are healthy.
 constexpr std::uint32_t kOverprovisioning = 10'000;
-// With fewer healthy endpoints than this, Envoy tries the ejected ones again, so that a brief
-// fault of the network does not leave all requests to a few.
+// If fewer than this percentage of endpoints are healthy, Envoy also uses the ejected endpoints. So
+// a brief network fault does not send all requests to a few endpoints.
 constexpr double kPanicPercent = 33;
 constexpr std::string_view kHexPrefix = "conclave-hex:";
 
-// Protobuf merges messages that follow each other, so this is a response with one resource.
+// Encodes a response with one resource. Protobuf merges such messages if they are concatenated.
 std::string as_resource(Type type, const google::protobuf::MessageLite& message) {
   wire::DiscoveryResponse response;
   wire::Any& any = *response.add_resources();
@@ -108,8 +108,8 @@ wire::Cluster cluster_of(const std::string& name) {
   return cluster;
 }
 
-// Without this, Envoy would keep trying a dead machine for as long as its instances are listed.
-// An instance's answers do not count against it, and each connection that works resets the count.
+// Enables outlier detection, or Envoy would keep trying a dead host while its instances are listed.
+// Only connection failures count, and each successful connection resets the count.
 void eject_unreachable_endpoints(wire::Cluster& cluster) {
   auto& outliers = *cluster.mutable_outlier_detection();
   outliers.set_split_external_local_origin_errors(true);
@@ -150,9 +150,9 @@ wire::RouteConfiguration route_of(const std::string& service) {
   return configuration;
 }
 
-// For an instance that has died, and is still announced. Envoy takes it for healthy: left to
-// itself, it would try the same one again, and never leave a zone of such instances. Only requests
-// that no instance has seen are retried.
+// Retries requests to an instance that has died but is still registered. By default, Envoy would
+// pick the same instance again, and would never leave a zone with only dead instances. Only
+// requests that no instance has received are retried.
 wire::RouteConfiguration::RetryPolicy retry_policy() {
   wire::RouteConfiguration::RetryPolicy retries;
   retries.set_retry_on("connect-failure,refused-stream,reset-before-request");
@@ -183,9 +183,9 @@ wire::ClusterLoadAssignment::LbEndpoint& add_endpoint(
   return endpoint;
 }
 
-// When fewer than half of a priority's endpoints are healthy, Envoy "panics" and uses all of them.
-// So these get the last priority for themselves, and no metadata, which keeps them out of subsets.
-// If there are no others, Envoy is told to drop the requests.
+// Adds the removed endpoints as unhealthy. If under half of a priority's endpoints are healthy,
+// Envoy "panics" and uses all of them. So removed endpoints get a last priority of their own, and
+// no metadata, which keeps them out of subsets. If no others remain, Envoy drops the requests.
 void add_leaving(wire::ClusterLoadAssignment& assignment, std::span<const Endpoint> leaving) {
   std::uint32_t priority = 0;
   for (const auto& other : assignment.endpoints()) {
@@ -306,7 +306,7 @@ std::string encode_host_routes(const std::map<std::string, std::string>& service
     *route.mutable_route()->mutable_retry_policy() = retries;
     return route.mutable_route();
   };
-  // This host has no route: nobody may reach the bridge through Envoy, with Envoy's certificate.
+  // Give the bridge's name no route, so that clients cannot reach it with Envoy's certificate.
   add_host(kBridgeCluster);
   for (const auto& [host, service] : services) {
     if (host != kBridgeCluster) add_route(host)->set_cluster(service);

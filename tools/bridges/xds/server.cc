@@ -31,15 +31,15 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr int kRequestBytesMax = 4 << 20;
-// Left for the store's connection, the copy, the name servers and /health. It is more than the
-// HTTP server leaves, or that server would stop accepting at the same moment.
+// Reserved for the store connection, the cache file, DNS and /health. The number is higher than the
+// HTTP server's, so that /health still accepts connections when this server no longer does.
 constexpr int kReservedDescriptors = 80;
 constexpr Duration kTimerInterval = 1s;
 constexpr Duration kStatusInterval = 250ms;
 constexpr Duration kUnfinishedInterval = 100ms;
 constexpr Duration kLookupPollInterval = 10ms;
 
-// Name servers rotate their answers; the choice must not follow them. IPv4 comes first.
+// Name servers rotate their records, so pick the lowest address, and prefer IPv4.
 Result<std::string> lowest_ip_of(const HostLookups::Answer& answer) {
   if (!answer.addresses) return answer.addresses.error();
   std::set<std::pair<bool, std::string>> ips;
@@ -54,7 +54,7 @@ Result<std::string> lowest_ip_of(const HostLookups::Answer& answer) {
 void set_limits(grpc::ServerBuilder& builder) {
   builder.SetMaxReceiveMessageSize(kRequestBytesMax);
   for (const auto& [name, value] : std::initializer_list<std::pair<const char*, int>>{
-           // Envoy finds a dead server by pings; by default gRPC hangs up on frequent ones.
+           // Envoy pings to detect a dead server. By default, gRPC disconnects frequent pingers.
            {GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0},
            {GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1},
            // The server finds dead clients in the same way.
@@ -65,12 +65,12 @@ void set_limits(grpc::ServerBuilder& builder) {
            {GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, 20'000},
            {GRPC_ARG_MAX_CONNECTION_IDLE_MS, 60'000},
            {GRPC_ARG_MAX_CONCURRENT_STREAMS, 1000},
-           // It would cost a ping for each acknowledgement, to find a window that nobody needs.
+           // BDP probing would ping for each ACK, to tune a window size that does not matter.
            {GRPC_ARG_HTTP2_BDP_PROBE, 0},
            {GRPC_ARG_ENABLE_CHANNELZ, 0}}) {
     builder.AddChannelArgument(name, value);
   }
-  // A small compressed request could unpack to any size.
+  // Disable compression, because a small compressed request could expand to any size.
   builder.SetCompressionAlgorithmSupportStatus(GRPC_COMPRESS_GZIP, false);
   builder.SetCompressionAlgorithmSupportStatus(GRPC_COMPRESS_DEFLATE, false);
 }
@@ -103,11 +103,11 @@ std::string grpc_peer_of(int socket) {
 
 // Finds the socket of a call by gRPC's name for its peer, such as "ipv4:10.0.0.7:4711".
 //
-// Caveat: gRPC does not tell when it closes a socket. Ask only about peers with an open call.
-// Thread-safe.
+// gRPC does not report when it closes a socket, so look up only peers that have an open call. The
+// class is thread-safe.
 class PeerSockets {
  public:
-  // Before gRPC gets it.
+  // Records a new socket. Call this before passing the socket to gRPC.
   void add(int socket) {
     std::string peer = grpc_peer_of(socket);
     const std::lock_guard lock(mutex_);
@@ -119,14 +119,14 @@ class PeerSockets {
     sockets_[known] = socket;
   }
 
-  // Empty: the peer is unknown.
+  // Returns the peer's IP address, or "" if the peer is unknown.
   std::string ip_of(const std::string& peer) const {
     const std::lock_guard lock(mutex_);
     const auto found = sockets_.find(peer);
     return found == sockets_.end() ? "" : peer_ip_of(found->second);
   }
 
-  // All that the system has received on it; nullopt: the peer is unknown.
+  // Returns the total bytes that the kernel has received from the peer, or nullopt if unknown.
   std::optional<std::uint64_t> received_bytes(const std::string& peer) const {
     const std::lock_guard lock(mutex_);
     const auto found = sockets_.find(peer);
@@ -174,7 +174,7 @@ struct Call {
   }
 };
 
-// Threads: bind(), start() and the destructor from one thread; the rest from any.
+// Call bind(), start() and the destructor on one thread. The other methods are thread-safe.
 class XdsServer {
  public:
   XdsServer() = default;
@@ -250,7 +250,7 @@ class XdsServer {
   }
 
  private:
-  // No client connects before start().
+  // start() sets ads_ before any client can connect.
   Ads& ads() { return ads_.value(); }
 
   void run() {
@@ -342,7 +342,7 @@ class XdsServer {
   void on_read(Call& call, bool ok) {
     if (call.ending) return;
     if (!ok) {
-      // The client may only have closed its own half, and still gets what it has asked for.
+      // The client may only have half-closed the stream, so still send its pending responses.
       call.ending = grpc::Status::OK;
       return write(call);
     }
@@ -375,7 +375,7 @@ class XdsServer {
   void end(Call& call, grpc::Status status) {
     ads().close(call.id);
     call.ending = std::move(status);
-    // A status would wait behind the response that the client does not read.
+    // Cancel the call, because the status would be queued behind a response that is not being read.
     if (call.is_writing) call.context.TryCancel();
   }
 
@@ -450,7 +450,7 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
     return started;
   }
   source.set_ready();
-  // On a thread of its own, so that a full stderr holds up no client.
+  // Log on a separate thread, so that a blocked stderr delays no client.
   const std::jthread logger([&](const std::stop_token& end) {
     for (bool goes_on = true; goes_on;) {
       goes_on = sleep_for(std::chrono::milliseconds(250), end);

@@ -5,9 +5,9 @@
 namespace conclave::xds {
 namespace {
 
-// Each costs a system call.
+// Limits the work of one check(), because each connection costs a system call.
 constexpr std::size_t kConnectionsPerCheck = 500;
-// What HTTP/2 and TLS add to each request, to each of its bytes, and to a connection at rest.
+// The overhead of HTTP/2 and TLS: per request, per request byte, and over time while idle.
 constexpr std::uint64_t kFramingBytesOfRequest = 256;
 constexpr std::uint64_t kRequestBytesPerFramingByte = 32;
 constexpr Duration kTimePerFramingByte = std::chrono::milliseconds(4);

@@ -28,7 +28,7 @@ PortFacts facts_of_port(const HostPort& at, const std::vector<SocketAddress>& ad
     const std::string ip = address.ip();
     port.ips.push_back(ip.substr(0, ip.find('%')));
     port.is_own |= is_loopback(ip) || std::ranges::contains(own_ips(), ip);
-    // Debian gives a machine's own name the address 127.0.1.1, but clients get another one.
+    // Debian maps a host's own name to 127.0.1.1, but clients resolve it to a real address.
     if (is_loopback(ip) && !is_loopback(at.host)) port.ips.append_range(own_ips());
   }
   return port;
@@ -37,7 +37,7 @@ PortFacts facts_of_port(const HostPort& at, const std::vector<SocketAddress>& ad
 }  // namespace
 
 UnreachedPort::Verdict UnreachedPort::judge(int error, const PortFacts& port) {
-  // Other errors, such as that of a network that is not up yet, prove nothing.
+  // Only refusals and timeouts count. Other errors may mean that the network is not up yet.
   has_refused_ |= error == ECONNREFUSED;
   timeouts_ = error == ETIMEDOUT ? std::min(timeouts_ + 1, kTimeoutsUntilUnchecked) : 0;
   const bool has_ipv4 = std::ranges::any_of(port.ips, [](auto& ip) { return ip.contains('.'); });
@@ -46,8 +46,8 @@ UnreachedPort::Verdict UnreachedPort::judge(int error, const PortFacts& port) {
   const bool has_udp = std::ranges::find_first_of(port.udp, port.ips) != port.udp.end();
   if (has_udp || (port.is_own && has_udp_wildcard)) return Verdict::up;
   if (port.is_own) return Verdict::down;
-  // A router that forwards only UDP refuses TCP. Beside a TCP listener, as for HTTP/3, the refusal
-  // shows that the address leads elsewhere.
+  // A router that forwards only UDP refuses TCP, so presume that a UDP-only server is up. If the
+  // server also listens on TCP, as for HTTP/3, a refusal means that the address leads elsewhere.
   if (has_udp_wildcard && port.tcp.empty()) return Verdict::presumed_up;
   const bool is_served =
       !std::ranges::all_of(port.tcp, is_loopback) || !std::ranges::all_of(port.udp, is_loopback);
@@ -62,7 +62,7 @@ std::vector<BoundSocket> bound_sockets(const std::string& protocol) {
     std::string line, local, remote, state, inode, x;
     for (std::getline(file, line); std::getline(file, line);) {
       std::istringstream(line) >> x >> local >> remote >> state >> x >> x >> x >> x >> x >> inode;
-      // Listeners come first, and a busy machine has very many connections.
+      // The file lists listeners first, so stop before the many connections of a busy host.
       if (protocol == "tcp" && state != "0A") break;
       if (!remote.ends_with(":0000")) continue;
       // The file has each four bytes of an address as a number in this machine's byte order.

@@ -1,5 +1,5 @@
-// One call of gRPC's health service, on libnghttp2. gRPC's own client would keep threads, a
-// resolver and waits between attempts, which no time-out of a check bounds.
+// Calls gRPC's health service with libnghttp2. gRPC's own client has threads, a resolver and
+// reconnect delays, which a check's timeout could not bound.
 
 #include <algorithm>
 #include <cstdint>

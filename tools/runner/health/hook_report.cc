@@ -17,7 +17,7 @@ namespace conclave::runner {
 namespace {
 
 constexpr std::size_t kReportLineBytesMax = 1024;
-// Scripts use the low numbers for redirections of their own.
+// Use a high descriptor, because scripts use the low numbers for their own redirections.
 constexpr int kLowestReportFd = 60;
 
 void add_if_new(std::vector<std::string>& texts, const std::string& text, std::size_t size_max) {
@@ -25,7 +25,7 @@ void add_if_new(std::vector<std::string>& texts, const std::string& text, std::s
   if (!std::ranges::contains(texts, text)) texts.push_back(text);
 }
 
-// Of two numbers of copies, only the smaller one holds for all writes. 0 stands for no report.
+// Returns the smaller count, as only that one holds for all writes. 0 means "not reported".
 std::int64_t fewer_copies(std::int64_t one, std::int64_t other) {
   return one == 0 || other == 0 ? std::max(one, other) : std::min(one, other);
 }
@@ -49,7 +49,7 @@ bool HookReport::add_line(std::string_view line) {
   } else if (word == "acknowledgers") {
     acknowledgers = std::max(parse_integer<int>(text).value_or(0), 0);
   } else if (word == "copies") {
-    // A number that cannot be read promises no more than the leader's own copy.
+    // An unreadable number counts as 1, which is the leader's own copy.
     copies = fewer_copies(copies, std::max(parse_integer<int>(text).value_or(1), 1));
   } else if (word == "crashed") {
     has_crashed = true;
@@ -124,14 +124,14 @@ HookReport ReportFile::take() {
 }
 
 void ReportFile::read_new_lines() {
-  // The hook guardian has deadlines to keep, however much a hook writes.
+  // Limit the bytes that are read, so that a verbose hook cannot make the guardian miss a deadline.
   constexpr off_t kBacklogBytesMax = 65536;
   struct stat status {};
   if (::fstat(file_.get(), &status) != 0) return;
   const off_t end = status.st_size;
   const decltype(written_at_) written_at(status.st_mtim.tv_sec, status.st_mtim.tv_nsec);
   const bool is_written = std::exchange(written_at_, written_at) != written_at;
-  // A hook that writes with > in the place of >> replaces the lines, perhaps by the same ones.
+  // Start over if the hook overwrote the file with > instead of >>, even with the same lines.
   if (end < offset_ || (end == offset_ && is_written)) {
     offset_ = 0;
     buffer_.take_rest();

@@ -16,7 +16,7 @@ namespace {
 
 using ResponseParser = boost::beast::http::response_parser<boost::beast::http::buffer_body>;
 
-// With one more read it stays below the 64 KiB of a field at which Beast throws.
+// Leaves room for one more read below 64 KiB, the field size at which Beast throws.
 constexpr std::uint32_t kResponseHeadBytesMax = 60'000;
 constexpr char kClosedWithinResponse[] = "the connection was closed within the answer";
 
@@ -35,9 +35,9 @@ std::string probe_request(const ProbeTarget& target) {
   return request + "Connection: close\r\n\r\n" + target.body;
 }
 
-// What a check needs of the head of an answer. Health pages are often shell scripts, which end
-// lines with LF alone, leave out the empty line, or send a status line and nothing else. So Beast,
-// which is strict, gets only these lines.
+// The parts of a response's head that a check needs. Health pages are often shell scripts, which
+// end lines with a bare LF, omit the empty line, or send only a status line. Beast's parser is
+// strict, so it gets a head that is rebuilt from these parts.
 struct ResponseHead {
   std::string status_line{};
   std::string framing{};  // the header that tells where the body ends; empty: with the connection

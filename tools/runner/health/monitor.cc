@@ -22,9 +22,9 @@
 namespace conclave::runner {
 namespace {
 
-// A question fits into an empty pipe, so writing it never blocks.
+// Limits a question's size, so that it fits into an empty pipe and writing it never blocks.
 constexpr std::size_t kQuestionLeaderBytesMax = 2048;
-// Scripts use the low numbers for redirections of their own.
+// Use a high descriptor, because scripts use the low numbers for their own redirections.
 constexpr int kLowestPeersFd = 60;
 
 std::size_t unread_bytes(const UniqueFd& pipe) {
@@ -73,7 +73,7 @@ Result<Monitor> Monitor::prepare(const std::string& line, std::string name, Envi
       ::fcntl(UniqueFd(::memfd_create("peers", MFD_CLOEXEC)).get(), F_DUPFD, kLowestPeersFd));
   if (peers.valid())
     environment.emplace_back("CONCLAVE_CANDIDATES", "/dev/fd/" + std::to_string(peers.get()));
-  // The line inherits the standard input and output that its guardian was forked with.
+  // Redirect stdin and stdout during the fork, because the command inherits its guardian's.
   const UniqueFd own_input(::fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
   const UniqueFd own_output(::fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
   if (!own_input.valid() || !own_output.valid()) return errno_error("cannot make a pipe", errno);
@@ -86,7 +86,7 @@ Result<Monitor> Monitor::prepare(const std::string& line, std::string name, Envi
   ::dup2(own_output.get(), STDOUT_FILENO);
   if (peers.valid()) ::fcntl(peers.get(), F_SETFD, FD_CLOEXEC);
   if (!guarded) return guarded.error();
-  // Its reports go to standard output. The variable is for code that it shares with other hooks.
+  // The monitor reports on stdout. Set the variable for code that it shares with other hooks.
   environment.emplace_back("CONCLAVE_REPORT", "/dev/null");
   return Monitor(*std::move(guarded), std::move(questions), std::move(responses), std::move(peers),
                  std::move(name), std::move(environment));
@@ -96,7 +96,7 @@ MonitorResponse Monitor::ask(std::string_view role, std::string_view leader, Dur
                              const std::stop_token& stop) {
   const Instant deadline = BootClock::now() + timeout;
   if (state_ != State::running && !start(deadline, stop)) return {};
-  // What it has printed without a question says nothing about this round.
+  // Discard output that the monitor printed before this question, because it is stale.
   take_unread(responses_.read_end);
   const std::string question =
       formatted("{} {}\n", role, printable(std::string(leader.substr(0, kQuestionLeaderBytesMax))));
@@ -129,7 +129,7 @@ bool Monitor::start(Instant deadline, const std::stop_token& stop) {
   if (BootClock::now() < start_at_) return false;
   if (state_ == State::ending) {
     line_.end_now();
-    // One that hangs in the kernel must not use up the time of the hooks that stand in for it.
+    // Wait only briefly, so that a monitor stuck in the kernel leaves time for the fallback hooks.
     const Instant soon = BootClock::now() + std::chrono::milliseconds(200);
     if (!await_end(line_, stop, std::min(deadline, soon))) return false;
   }
@@ -164,7 +164,7 @@ Result<MonitorResponse> Monitor::await_response(Instant deadline, const std::sto
   }
 }
 
-// Before Linux 5.3 the call fails, and the next regular question notices the end of the process.
+// pidfd_open() fails before Linux 5.3. The next regular check then detects the process's exit.
 void Monitor::watch(pid_t pid) {
   if (std::exchange(watched_pid_, pid) == pid) return;
   watched_ = UniqueFd(pid == 0 ? -1 : static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));

@@ -30,7 +30,7 @@ bool is_word_with(std::string_view text, std::string_view signs) {
   return !text.empty() && is_alphanumeric_or(text, signs);
 }
 
-// 0 if it is no status. Each "x" stands for `digit`.
+// Parses an HTTP status, replacing a trailing "xx" with `digit`. Returns 0 if it is invalid.
 int status_in(std::string_view text, char digit) {
   std::string digits = lower_cased(trimmed(text));
   if (digits.ends_with("xx")) std::ranges::replace(digits, 'x', digit);
@@ -130,7 +130,7 @@ std::string ProbeTarget::authority() const {
 Probe::Probe(ProbeTarget target)
     : target_(std::move(target)), lookups_(std::make_shared<HostLookups>(target_.port)) {
   if (!target_.has_tls || !target_.trusted_ca.empty() || target_.trusts_any) return;
-  // A process may have thousands of probes, which share one copy.
+  // Share one copy of the system's CAs, because a process may have thousands of probes.
   static std::mutex mutex;
   static std::weak_ptr<X509_STORE> shared;
   const std::lock_guard lock(mutex);
@@ -158,10 +158,10 @@ Result<std::vector<SocketAddress>> Probe::resolve(Instant deadline,
         known_addresses_ = addresses.value_or(std::vector<SocketAddress>());
     }
   };
-  // If an earlier check's lookup still runs, this one waits for it, so that lookups do not pile up.
+  // If an earlier check's lookup is still running, wait for it, so that lookups do not pile up.
   learn(lookups_->take_responses());
   if (!lookups_->is_busy()) lookups_->ask(target_.host);
-  // A silent name server must not use up the time in which a known instance may answer.
+  // If an address is known, give DNS only a tenth of the timeout, so the check still has time.
   if (!known_addresses_.empty()) deadline -= (deadline - BootClock::now()) * 9 / 10;
   learn(lookups_->await_responses(deadline, stop));
   if (known_addresses_.empty()) return failure;
@@ -176,12 +176,12 @@ Result<std::shared_ptr<SSL_CTX>> Probe::tls_context() const {
   SSL_CTX_set_options(context, SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_RENEGOTIATION);
   SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE);
   SSL_CTX_set_verify(context, target_.trusts_any ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, nullptr);
-  // Without it, a server's own certificate or an intermediate one could not be the trusted one.
+  // Allow the trusted file to hold the server's own certificate or an intermediate certificate.
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
   const auto unusable = [](const std::string& file) {
     return Error{Errc::io, "the TLS file " + file + " cannot be used: " + take_tls_reason()};
   };
-  // OpenSSL would search a file of any size. A pipe can be read only once.
+  // Check the sizes first, as OpenSSL has no limit. Skip pipes, which can be read only once.
   for (const std::string& file : {target_.trusted_ca, target_.certificate, target_.private_key}) {
     if (std::error_code unknown; std::filesystem::is_fifo(file, unknown)) continue;
     if (const auto bytes = read_file_if_present(file); !bytes) return bytes.error();
@@ -218,7 +218,7 @@ Result<void> Probe::run(Duration timeout, const std::stop_token& stop) const {
                                    ? ask_by_http(connection, target_)
                                    : ask_by_grpc(connection, target_);
   if (verdict) return {};
-  // It has the other side's words, and goes to a terminal or a log.
+  // Sanitize the message, because it quotes the server and goes to a terminal or a log.
   std::string reason = as_utf8(verdict.error().message.substr(0, kProbeReasonBytesMax));
   std::ranges::replace_if(reason, is_ascii_control, ' ');
   return Error{Errc::io, std::move(reason)};

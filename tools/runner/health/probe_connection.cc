@@ -33,8 +33,8 @@ std::string take_tls_reason() {
 
 int ProbeConnection::connect(const SocketAddress& address, Instant until, bool is_half_open) const {
   const int fd = socket_->fd();
-  // If the last packet of the handshake is delayed and a reset comes first, the server's program
-  // never sees a connection. MySQL would block a host that often connects and says nothing.
+  // Delay the handshake's last ACK and send a reset first, so that the application never sees the
+  // connection. MySQL blocks a host that often connects without sending anything.
   constexpr int kOff = 0;
   if (is_half_open) ::setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &kOff, sizeof(kOff));
   if (::connect(fd, address.get(), address.size) != 0 && errno != EINPROGRESS) return errno;
@@ -67,7 +67,7 @@ bool ProbeConnection::wait(short events, Instant earlier) const {
 
 Result<void> ProbeConnection::send(std::string_view bytes) {
   while (!bytes.empty()) {
-    // If the other side has closed the connection, what it has sent before tells why.
+    // Ignore a closed connection here, because the peer's response may explain why it closed.
     bytes.remove_prefix(socket_->send(bytes).value_or(bytes.size()));
     if (!bytes.empty() && !wait(POLLOUT)) {
       return Error{Errc::io, "the request is not read in time"};
@@ -78,7 +78,7 @@ Result<void> ProbeConnection::send(std::string_view bytes) {
 
 Result<bool> ProbeConnection::receive(std::string& input, bool asks_for_end) {
   while (!has_ended_) {
-    // Looked at first, since an endless answer never makes this wait.
+    // Check the deadline first, because an endless response would never reach wait().
     if (stop_.stop_requested() || BootClock::now() >= deadline_) {
       return Error{Errc::io, has_received_ ? "no whole answer in time" : "no answer in time"};
     }
@@ -106,7 +106,7 @@ Result<void> ProbeConnection::open(const ProbeTarget& target,
   Result<void> done = Error{Errc::io, "the name has no address"};
   auto untried = static_cast<Duration::rep>(addresses.size());
   for (const SocketAddress& address : addresses) {
-    // An address that stays silent leaves time for the others.
+    // Split the remaining time, so that an unresponsive address leaves time for the others.
     const Instant now = BootClock::now();
     const Instant until = now + (deadline_ - now) / untried--;
     const int fd = ::socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);

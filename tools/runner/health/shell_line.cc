@@ -29,12 +29,12 @@ Result<ShellLine> ShellLine::prepare(const std::string& text, Options options,
     }
     read_end = UniqueFd(ends[0]);
     ::fcntl(read_end.get(), F_SETFL, O_NONBLOCK);
-    // The line inherits the standard output that its guardian was forked with.
+    // Redirect stdout during the fork, because the command inherits its guardian's stdout.
     ::dup2(UniqueFd(ends[1]).get(), STDOUT_FILENO);
   }
   if (options.prints_errors_once) {
     own_errors = UniqueFd(::fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
-    // Unlike a pipe, a file never blocks a line that writes much.
+    // Use a file, because a pipe would block a command that writes much.
     if (own_errors.valid()) errors = UniqueFd(::memfd_create("errors", MFD_CLOEXEC));
     if (errors.valid()) {
       ::fcntl(errors.get(), F_SETFL, O_APPEND);

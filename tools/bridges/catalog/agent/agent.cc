@@ -17,11 +17,11 @@ namespace {
 
 constexpr std::string_view kFileSuffix = ".service.json";
 constexpr Duration kSavePause = std::chrono::seconds(5);
-// Between the first probes after a restart, so that they do not all need a thread at once.
+// The delay between the first probes after a restart, so that they do not all run at once.
 constexpr Duration kProbeSpacing = std::chrono::microseconds(500);
-// An application registers at most this long after it has begun to listen.
+// We assume that an application registers within this time after it starts listening.
 constexpr Duration kRegistrationDelayMax = std::chrono::seconds(30);
-// An output may change with each probe, and every gateway hears of each write.
+// Limits how often a check's changing output is published, as each write reaches every gateway.
 constexpr Duration kExplanationPause = std::chrono::seconds(30);
 constexpr std::size_t kOutputBytesMax = 4096;
 constexpr std::size_t kReasonBytesMax = 256;
@@ -45,14 +45,14 @@ const Agent::Check* first_with(const Agent::Service& service, CheckStatus status
   return found == service.checks.end() ? nullptr : &*found;
 }
 
-// The value of this name in Meta, if it can be an instance's zone or version.
+// Returns the value of `name` in Meta if it is a valid zone or version, and "" otherwise.
 std::string label_in(const ServiceDefinition& service, const std::string& name) {
   const auto found = service.meta.find(name);
   return found != service.meta.end() && session::check_part(name, found->second) ? found->second
                                                                                  : "";
 }
 
-// What a probe asks for, apart from the address.
+// Returns the path and host names that the check's probe sends, in lower case.
 std::string subject_of(const Agent::Check& check) {
   const std::optional<ProbeTarget>& target = check.definition.target;
   if (!target) return {};
@@ -73,8 +73,8 @@ bool has_word(const std::string& text, const std::string& word) {
   return false;
 }
 
-// Whether a probe asks for the service by its name, as those of several sites on one port do. Any
-// application passes a check of the port, or of /health.
+// Whether a probe's path or host contains the service's name, as when several sites share a port.
+// Other probes prove nothing, because any application passes a check of the port or of /health.
 bool has_own_check(const Agent::Service& service, const Agent::Service& newcomer) {
   return std::ranges::any_of(service.checks, [&](const Agent::Check& check) {
     const std::string subject = subject_of(check);
@@ -98,7 +98,7 @@ Result<void> Agent::start(Instant now) {
     const auto number = leading_integer<std::uint64_t>(name);
     if (name == std::to_string(number).append(kFileSuffix)) files[number] = name;
   }
-  // The newest first: an older file with the same id is one whose removal has failed.
+  // Restore the newest file first. An older file with the same id is left from a failed removal.
   for (auto at = files.rbegin(); at != files.rend(); ++at) {
     const auto& [number, file] = *at;
     last_file_ = std::max(last_file_, number);
@@ -133,7 +133,7 @@ void Agent::restore(Instant now, const std::string& file, ServiceRecord record) 
   const bool has_rebooted = record.boot_id != config_.boot_id;
   service.is_of_former_boot = has_rebooted;
   for (CheckDefinition& definition : record.registration.checks) {
-    // Release 0.4, which recorded no machine, did not keep a probe's status up to date.
+    // Release 0.4, whose files name no host, did not keep a probe's saved status up to date.
     if (has_rebooted || (definition.target && record.origin.machine.empty()))
       definition.status = CheckStatus::critical;
     Check& check = service.checks.emplace_back(new_check(now, std::move(definition)));
@@ -150,7 +150,7 @@ void Agent::restore(Instant now, const std::string& file, ServiceRecord record) 
     ports_.warn(service.definition.id + " is not announced until it registers again, because " +
                 host_of(service) + " may be another machine now");
   }
-  // A later service has its id, and the file could not be changed then.
+  // Rename a check whose id a newer service has taken. Saving that rename may have failed.
   for (Check& check : service.checks) {
     while (owners_.contains(check.definition.id))
       check.definition.id += ":" + service.definition.id;
@@ -249,8 +249,8 @@ void Agent::doubt_predecessors(Instant now, const Service& newcomer) {
   }
 }
 
-// An application that returns after a crash may have a new id, and the same id for its check. The
-// former service keeps that check under another id, because without one it would be up for ever.
+// An application that restarts after a crash may have a new service id, but the same check id. So
+// rename the old service's check. Without any check, the old service would stay up forever.
 void Agent::free_check_ids(Instant now, const Service& newcomer) {
   for (const Check& wanted : newcomer.checks) {
     const Service* const owner = find_check(wanted.definition.id).first;
@@ -272,7 +272,7 @@ bool Agent::has_own_address(const Service& service) const {
   return config_.own_hosts.contains(registry::canonical_host(host_of(service)));
 }
 
-// A clone may have the original's --advertise, too. That counts only if it is a new one.
+// A cloned host may have inherited --advertise, so a service moves only if that value changed.
 void Agent::locate(Service& service) const {
   const bool has_new_host = !config_.host.empty() && config_.host != service.host;
   const bool names_former_host = has_new_host && service.definition.address == service.host;
@@ -330,7 +330,7 @@ Result<void> Agent::validate(const Service& service) const {
   if (definition.address.empty() && service.host.empty()) {
     return wrong_field("Address", "the service has none, and the agent has no --advertise");
   }
-  // With all marks, so that no later change can make the instance invalid.
+  // Validate with all reserved metadata, so that no later change can make the instance invalid.
   Instance instance = instance_of(service);
   instance.metadata[marks::kMaintenance] = std::string(kReasonBytesMax, ' ');
   instance.metadata[marks::kWarning] = "true";
@@ -354,19 +354,19 @@ Result<Agent::Change> Agent::accept(Instant now, Service service) {
   const std::string id = service.definition.id;
   const auto old = services_.find(id);
   if (old == services_.end()) service.file = std::to_string(++last_file_).append(kFileSuffix);
-  // Some clients register again every few seconds.
+  // Skip the write if nothing has changed, because some clients register every few seconds.
   const std::string record = record_of(service);
   const bool names_former_boot = std::exchange(service.is_of_former_boot, false);
   if (old == services_.end() || record != record_of(old->second) ||
       unsaved_.contains(service.file)) {
     const Result<void> written = disk_.write(service.file, record);
     if (!written) {
-      // The file may have been replaced all the same.
+      // The failed write may still have replaced the file, so restore the previous state.
       static_cast<void>(save(now, service.file, id));
       return written.error();
     }
   } else if (names_former_boot) {
-    // The file has all else, so a full disk need not keep the application from starting.
+    // Only the boot id is outdated, so a failed write need not fail the registration.
     static_cast<void>(save(now, service.file, id));
   }
   free_check_ids(now, service);
@@ -400,7 +400,7 @@ Result<Agent::Change> Agent::deregister_service(Instant now, const std::string& 
   if (!removed) return unknown_id("service", id);
   const Service& service = removed.mapped();
   unlist_checks(service, {});
-  // If the service is not announced yet, the key of the agent's former process may stand.
+  // Retire even an unannounced service: the agent's previous process may have left its key.
   const Change change = service.definition.port == 0 || service.is_dormant
                             ? Change()
                             : retire(now, instance_of(service));
@@ -438,7 +438,7 @@ Result<Agent::Change> Agent::update_check(Instant now, const std::string& id,
   if (check == nullptr) return unknown_id("check", id);
   if (check->definition.target) return wrong_field("CheckID", id + " has no TTL");
   schedule(*check, now + check->definition.period);
-  // Only the application itself sends heartbeats.
+  // A heartbeat proves that the application itself is alive, so stop suspecting it.
   if (!std::exchange(service->successor, {}).empty()) {
     publish(now, *service);
     static_cast<void>(save(now, service->file, service->definition.id));
@@ -538,7 +538,7 @@ void Agent::on_probed(Instant now, const ProbeId& id, const Result<void>& result
              check->definition.status != CheckStatus::critical) {
     set_status(now, *service, *check, {CheckStatus::warning, result.error().message});
   } else if (!check->is_known) {
-    // A restart does not shorten the count of results.
+    // After a restart, keep the saved status until enough probes in a row contradict it.
     set_status(now, *service, *check, {check->definition.status});
   }
   deregister_if_overdue(now, *service, *check);

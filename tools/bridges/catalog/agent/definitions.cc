@@ -22,12 +22,12 @@ using namespace std::chrono_literals;
 using Value = nlohmann::json;
 
 constexpr std::array<std::string_view, 3> kCheckStatusNames = {"passing", "warning", "critical"};
-// Copying and printing a value recurse.
+// Limits the nesting, because copying and printing a JSON value are recursive.
 constexpr int kDepthMax = 16;
 constexpr std::size_t kIdBytesMax = 200;
 constexpr std::int64_t kWeightMax = 256;
 constexpr Duration kTimeMax = 8760h;
-// These three are Consul's, which also raises shorter times instead of refusing them.
+// The next three values are Consul's. As in Consul, shorter times are raised, not refused.
 constexpr Duration kIntervalMin = 1s;
 constexpr Duration kDeregistrationMin = 1min;
 constexpr Duration kDefaultTimeout = 10s;
@@ -56,7 +56,7 @@ bool is_blank(const Value& value) {
   return value.is_null() || value == "" || value == false || value == 0;
 }
 
-// Takes the fields of one object. It goes on after a fault, and keeps the first in `fault`.
+// Reads the fields of one JSON object. It continues after errors, and stores the first in `fault`.
 class FieldReader {
  public:
   // `path` is empty, or ends with a dot. `object` must outlive the reader.
@@ -76,11 +76,11 @@ class FieldReader {
     if (name.empty() && !field.empty()) field.pop_back();
     if (!fault_) fault_ = Error{Errc::invalid_argument, field + ": " + why};
   }
-  // The field may also be empty, in any of JSON's types.
+  // Refuses the field unless it equals `word`, or is an empty value of any JSON type.
   void allow_only(std::string_view name, const char* word, const std::string& why) {
     if (const Value& value = take(name); !is_blank(value) && value != word) refuse(name, why);
   }
-  // To be called after all supported fields have been taken.
+  // Refuses any unread field that is not empty. Call this after reading the supported fields.
   void refuse_rest() {
     for (const char* ignored :
          {"Locality", "Token", "SocketPath", "Shell", "CreateIndex", "ModifyIndex"})
@@ -95,7 +95,7 @@ class FieldReader {
     }
   }
 
-  // Null if it is absent.
+  // Removes and returns the field, or returns JSON's null if the field is absent.
   const Value& take(std::string_view name) {
     static const Value absent;
     const auto found = unread_.extract(folded(name));
@@ -128,7 +128,7 @@ class FieldReader {
     if (!value.is_null()) refuse(name, formatted("must be a number from 0 to {}", max));
     return 0;
   }
-  // 0 if it is absent.
+  // Returns the field as a duration, or 0 if the field is absent.
   Duration time(std::string_view name) {
     const Value& value = take(name);
     std::optional<double> seconds;
@@ -150,7 +150,7 @@ class FieldReader {
     if (!word.empty()) refuse(name, "must be passing, warning or critical");
     return std::nullopt;
   }
-  // An empty one if the field is absent, or of another type.
+  // Returns the list or object, or an empty object if the field is absent or has another type.
   const Value& collection(std::string_view name, Value::value_t type) {
     static const Value empty = Value::object();
     const Value& value = take(name);
@@ -174,7 +174,7 @@ class FieldReader {
 };
 
 void read_request(FieldReader& fields, ProbeTarget& target) {
-  // Consul follows a redirection, and leaves an overloaded instance in DNS.
+  // Accept 3xx and 429: Consul follows redirects, and keeps an overloaded instance in DNS.
   target.statuses = {{200, fields.flag("DisableRedirects") ? 299 : 399}, {429, 429}};
   target.body = fields.text("Body");
   if (const std::string method = fields.text("Method"); !method.empty()) target.method = method;
@@ -192,14 +192,14 @@ void read_request(FieldReader& fields, ProbeTarget& target) {
   }
 }
 
-// Removes "USER:PASSWORD@" from the URL, and returns the header that stands for it.
+// Removes "USER:PASSWORD@" from the URL, and returns the equivalent Authorization header.
 std::optional<std::string> take_login(std::string& url) {
   const std::size_t scheme_end = url.find("://");
   if (scheme_end == std::string::npos) return std::nullopt;
   const std::size_t begin = scheme_end + 3;
   const std::string authority = url.substr(begin, url.find_first_of("/?#", begin) - begin);
   const std::size_t at = authority.rfind('@');
-  // A login has the same escapes as a path.
+  // The user and password are percent-encoded like a path, so reuse the path's decoder.
   http::Request decoded;
   if (at == std::string::npos || !http::read_target("/" + authority.substr(0, at), decoded)) {
     return std::nullopt;
@@ -246,7 +246,7 @@ void read_target(FieldReader& fields, CheckDefinition& check) {
     check.target = std::move(target);
 }
 
-// The id and the name may be empty.
+// The returned check's id and name may be empty. The caller fills them in.
 CheckDefinition read_check(FieldReader& fields, const Value& sent) {
   constexpr int kInARowMax = 1000;
   CheckDefinition check{.id = fields.id("CheckID"),
@@ -265,7 +265,7 @@ CheckDefinition read_check(FieldReader& fields, const Value& sent) {
   if (const Duration after = fields.time("DeregisterCriticalServiceAfter"); after > 0s) {
     check.deregisters_after = std::max(after, kDeregistrationMin);
   }
-  // Earlier releases have taken any value, and have saved it.
+  // Ignore an invalid value, because earlier releases accepted any value and saved it.
   const Value& warns_at = fields.take("FailuresBeforeWarning");
   if (warns_at.is_number_unsigned()) check.failures_before_warning = warns_at.get<std::uint64_t>();
   fields.take("OutputMaxSize");
@@ -338,7 +338,7 @@ std::vector<CheckDefinition> read_checks(FieldReader& fields, const ServiceDefin
   return checks;
 }
 
-// The fields that a registration and an answer have in common.
+// Returns the fields that a service's saved record and its HTTP response have in common.
 Value common_fields(const ServiceDefinition& service) {
   Value fields = {{"ID", service.id},     {"Address", service.address},
                   {"Port", service.port}, {"Tags", service.tags},
@@ -353,7 +353,7 @@ Value common_fields(const ServiceDefinition& service) {
   return fields;
 }
 
-// Calls `read` with a reader of the object in `text`, and with that object.
+// Parses `text` as a JSON object, and calls `read` with a FieldReader and the object.
 template <class T, class Read>
 Result<T> read_object(std::string_view text, Read read, int depth_max = kDepthMax) {
   const Result<Value> object = parse_object(text, depth_max);
@@ -455,7 +455,7 @@ Result<ServiceRecord> decode_record(std::string_view text) {
     }
     return record;
   };
-  // A record nests what was sent.
+  // Allow more depth, because a record wraps the definitions that the application sent.
   return read_object<ServiceRecord>(text, read, 2 * kDepthMax);
 }
 

@@ -41,7 +41,7 @@ constexpr Duration kReviewInterval = std::chrono::seconds(2);
 constexpr std::size_t kReadsInTxn = 128;  // as many as a store takes by default
 constexpr Duration kReadRetryPause = std::chrono::milliseconds(200);
 
-// Empty unless the machine has exactly one IPv4 address apart from loopback.
+// Returns the host's only IPv4 address apart from loopback, or "" if it has none or several.
 std::string only_own_address() {
   const auto all = interface_addresses();
   if (!all) return {};
@@ -53,7 +53,7 @@ std::string only_own_address() {
   return found.size() == 1 ? *found.begin() : "";
 }
 
-// It asks no name server, since the checks must not wait.
+// Returns this host's addresses and name. It makes no DNS lookup, which could delay the checks.
 std::set<std::string> local_hosts() {
   const std::vector<std::string> addresses = runner::own_addresses();
   std::set<std::string> hosts(addresses.begin(), addresses.end());
@@ -81,9 +81,9 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
     takeover_ = {};
     thread_ = {};
     probes_stop_.request_stop();
-    // Otherwise the end of the client would revoke the lease.
+    // Abandon the lease, because destroying the client would otherwise revoke it.
     executor_.post([registry = std::move(registry_)] { registry->abandon(); });
-    // The instances stay for a restart of the agent. If none follows, they are not lost.
+    // The instances stay for a restart. Delete their presence records, so they never seem lost.
     const session::ScopedOptionalRight optional;
     for (const auto& some : std::views::keys(registrations_) | std::views::chunk(kReadsInTxn)) {
       Txn txn;
@@ -129,7 +129,7 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
       has_task_.wait_for(lock, stop, std::min(agent_.timer(), review_at) - BootClock::now(),
                          [this] { return !tasks_.empty(); });
       const auto tasks = std::exchange(tasks_, {});
-      // A slow disk can hold the tasks up. No TTL may run out while its heartbeat is queued.
+      // Read the clock before the slow tasks, so that no TTL expires while its heartbeat is queued.
       const Instant taken_at = BootClock::now();
       lock.unlock();
       for (const auto& task : tasks) task(agent_, BootClock::now());
@@ -143,7 +143,7 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
     }
   }
 
-  // Tells the agent which of these instances the registry still has from its former process.
+  // Tells the agent which of these instances are still registered from before its restart.
   void find_listed(std::span<const Instance> instances, const std::stop_token& stop) {
     Txn reads;
     for (const Instance& instance : instances) {
@@ -166,7 +166,7 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
     }
   }
 
-  // Applications get 200 whatever the store says, so only the operator can be told of a refusal.
+  // Logs registrations that the store refuses, because applications get status 200 in any case.
   void review() {
     std::size_t unpublished = 0;
     std::string problem;
@@ -235,7 +235,7 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
   Executor& executor_;
   const http::OperatorLog& log_;
   const std::string advertised_;
-  // For the agent's thread.
+  // The following members are used only on the agent's thread.
   runner::StateDirectory directory_;
   Agent agent_;
   std::shared_ptr<registry::RegistryCore> registry_;
@@ -266,7 +266,7 @@ Result<std::unique_ptr<AgentDriver>> AgentDriver::start(Store& store, const Agen
   Result<runner::StateDirectory> directory =
       runner::StateDirectory::open(options.directory, store.key_namespace());
   if (!directory) return directory.error();
-  // The headers of a check may have a password.
+  // The files contain the checks' HTTP headers, which may include passwords.
   directory->make_files_private();
   const Result<bool> is_locked = directory->try_lock("agent");
   if (!is_locked) return is_locked.error();

@@ -12,7 +12,7 @@ namespace {
 
 constexpr Duration kShownWaitMax = std::chrono::seconds(2);
 
-// Consul's client for Go refuses the answer to a query without these headers.
+// Consul's Go client rejects a query's response if these headers are missing.
 http::Response with_query_headers(http::Response response) {
   return std::move(response)
       .with_header("X-Consul-Index", "1")
@@ -35,7 +35,7 @@ bool AgentFront::handle(const http::Request& request, const http::Reply& reply) 
       return server_.post(
           [this, waiter = Waiter{*std::move(answer.change), reply}] { await(waiter); });
     }
-    // Other statuses are ordinary answers, such as that an instance is unknown or unhealthy.
+    // Log only bad requests. Other statuses, as for an unknown instance, are normal responses.
     if (const int status = answer.response.status;
         status == 400 || status == 405 || status == 501) {
       refusals_.add(now, request, answer.response);
@@ -98,7 +98,7 @@ bool AgentFront::is_shown(const Instance& instance) const {
   const InstancePointer known = view_->service(instance.service)->find(instance.id);
   if (!known || known->missing) return false;
   const Instance& shown = known->instance;
-  // An instance that starts may be up a moment later.
+  // Accept any status for a starting instance, because it may be up by now.
   const bool has_status = known->decided || shown.status == instance.status ||
                           instance.status == InstanceStatus::starting;
   return has_status && shown.metadata == instance.metadata && shown.tags == instance.tags;

@@ -15,7 +15,7 @@ namespace {
 
 constexpr std::string_view kAgentRoot = "/v1/agent/";
 
-// One request, with the rest of its path after the route's.
+// One request. `id` is the part of the path that follows the route's prefix.
 struct AgentCall {
   Agent& agent;
   Instant now;
@@ -54,7 +54,7 @@ AgentResponse put_service(const AgentCall& call) {
 }
 
 AgentResponse remove_service(const AgentCall& call) {
-  // Clients deregister at their end, whatever has become of the service.
+  // Succeed for an unknown service, because clients always deregister when they exit.
   if (!call.agent.services().contains(call.id)) return {};
   return response_of(call.agent.deregister_service(call.now, call.id));
 }
@@ -171,7 +171,7 @@ bool is_agent_path(std::string_view path) {
 std::optional<http::Response> refuse_stranger(const http::Request& request,
                                               std::string_view token) {
   if (token.empty()) {
-    // A page can reach loopback through a name of its own, but the browser then sends this header.
+    // A web page can reach loopback by DNS rebinding, but the browser then sends Origin.
     if (!request.header("origin")) return std::nullopt;
     return http::text_response(403, "the agent takes no requests from web pages");
   }

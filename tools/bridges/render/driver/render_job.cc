@@ -40,7 +40,7 @@ namespace {
 constexpr std::chrono::seconds kLookupTimeout(2);
 constexpr std::chrono::seconds kResponseAge(5);
 
-// Whether the program `caddy` on the PATH is older than 2.6; nullopt if it does not tell. Forks.
+// Whether `caddy` on the PATH is older than 2.6, or nullopt if its version is unknown. Forks.
 std::optional<bool> has_old_caddy(std::span<char> command_line) {
   constexpr const char* kLine = R"sh(case $(caddy version 2>/dev/null) in
     2.[0-5].* | v2.[0-5].*) exit 25 ;;
@@ -54,8 +54,8 @@ std::optional<bool> has_old_caddy(std::span<char> command_line) {
   return end.wait_status != 0;
 }
 
-// Caddy 2.5 refuses the file for later releases. With the file for 2.5, one bad GET can take all
-// instances out.
+// Picks the template's variant for the installed Caddy. Caddy 2.5 rejects the newer variant. With
+// the variant for 2.5, one failing GET can mark all instances as down.
 Result<void> settle_caddy_values(JobOptions& options, std::span<char> command_line) {
   Values& values = options.renderer.values;
   if (options.template_name == "caddy" && values["timeout"].empty()) {
@@ -77,7 +77,7 @@ Result<void> settle_caddy_values(JobOptions& options, std::span<char> command_li
   return {};
 }
 
-// A template of keys alone does not read the registry, to which its user may have no right.
+// A template that uses only keys skips the registry, which the user may lack permission to read.
 Template::Data data_for(const SourceOptions& source, const std::string& text) {
   if (!source.prefix) return Template::Data::services;
   const bool names_services = !source.services.empty() || !source.selection.empty();
@@ -85,8 +85,8 @@ Template::Data data_for(const SourceOptions& source, const std::string& text) {
                                                                         : Template::Data::both;
 }
 
-// SIGHUP as a request to reload, also under nohup. Must be constructed before Signals, which leaves
-// an ignored signal alone; the kernel still queues one that is blocked.
+// Receives SIGHUP as a reload request, even under nohup. Construct this before Signals, which
+// leaves ignored signals alone. The kernel still queues an ignored signal while it is blocked.
 class Hangups {
  public:
   Hangups() {
@@ -100,7 +100,7 @@ class Hangups {
     signals_ = UniqueFd(needed_descriptor(::signalfd(-1, &hangup, SFD_CLOEXEC | SFD_NONBLOCK)));
   }
 
-  // Calls `wait` with a token that a SIGHUP stops, too. Returns whether one has come.
+  // Calls `wait` with a token that SIGHUP also stops. Returns true if a SIGHUP has arrived.
   template <class Wait>
   bool during(const std::stop_token& stop, const Wait& wait) const {
     std::stop_source wake;
@@ -122,17 +122,15 @@ class Hangups {
   UniqueFd signals_;
 };
 
-// Finds the host names that have no address. A name is looked up again when its last answer is
-// older than 5 s.
+// Finds the host names that do not resolve. Each result is cached for 5 s.
 class HostLookup final : public Resolver {
  public:
-  // With the hints that nginx uses, so that both get the same answer.
+  // Uses the same getaddrinfo() hints as nginx, so that both get the same result.
   explicit HostLookup(std::stop_token stop) : lookups_(0, AI_ADDRCONFIG), stop_(std::move(stop)) {}
 
-  // Returns those of `hosts` that have no address. Blocks until the name servers have answered, for
-  // 2 s at most. A host whose lookup gets no answer keeps its last result; before the first one it
-  // counts as having no address. But until any lookup has been answered, the name servers count as
-  // unreachable, and the result is empty.
+  // Returns the names in `hosts` that do not resolve, and blocks for at most 2 s. If a lookup gets
+  // no response, the name keeps its previous result, or else counts as unresolvable. But until any
+  // lookup has had a response, the name servers count as unreachable, and the result is empty.
   std::set<std::string> without_address(const std::set<std::string>& hosts, bool afresh) override {
     for (const HostLookups::Answer& late : lookups_.take_responses()) remember(late);
     std::erase_if(entries_, [&hosts](const auto& entry) {
@@ -187,7 +185,7 @@ class HostLookup final : public Resolver {
 // Follows the services and the keys that a template shows. While the store is unreachable, the last
 // values remain, and the operator is told.
 //
-// Threads: one. Lifetime: the client must outlive it.
+// Not thread-safe. The client must outlive this object.
 class Source {
  public:
   Source(Client& client, SourceOptions options, WarningSink tell)
@@ -202,11 +200,11 @@ class Source {
     if (!options_.prefix) return {};
     Result<void> read = options_.once ? read_keys(stop) : follow_keys(stop);
     if (read || read.error().code != Errc::invalid_argument) return read;
-    // The store's "invalid argument" is a refusal, not a wrong command line.
+    // Report the store's invalid_argument as refused, so that it is not taken for a usage error.
     return Error{Errc::refused, read.error().message, read.error().reason};
   }
 
-  // Valid until the next wait().
+  // Returns the template's input, which is valid until the next wait().
   RenderInput input() const {
     RenderInput input{.services = options_.services,
                       .view = view_,
@@ -214,7 +212,7 @@ class Source {
                       .keys = options_.prefix ? &keys_.values : nullptr,
                       .selection = options_.selection};
     if (options_.services.empty()) return input;
-    // The other services must cost a round nothing.
+    // Pass on only the selected services, so that the others do not slow down rendering.
     DirectoryView::Services named;
     for (const std::string& name : options_.services) {
       auto service = view_->service(name);
@@ -235,7 +233,7 @@ class Source {
       if (std::exchange(has_reported_problem_, problem.has_value()) != problem.has_value()) {
         tell_(problem ? "the keys cannot be read, and may be out of date: " + problem->message
                       : "the cluster answers again");
-        // Another store may have taken its place, and the follower's samples would take a while.
+        // Reload now: the store may have been replaced, and the follower would notice only later.
         if (!problem && follower_) follower_->reload();
       }
       if (!has_keys) continue;
@@ -319,7 +317,7 @@ class Source {
       sleep_for(deadline - BootClock::now(), stop);
       return false;
     }
-    // The view is taken even after a stop, or keys that change all the time would hold it up.
+    // Take the view even after a stop, or constantly changing keys would starve view updates.
     static_cast<void>(directory_->next(view_, stop, deadline));
     const auto before = std::exchange(view_, directory_->view());
     if (before == view_) return false;
@@ -339,7 +337,7 @@ class Source {
 
   bool has_reported_problem_ = false;
   std::mutex mutex_;
-  // Under mutex_, except for reading its values, which only this object's own thread changes.
+  // Guarded by mutex_. The owning thread may read `values` unlocked, as only it changes them.
   FollowedKeys keys_{options_.prefix.value_or("")};
   std::stop_source updated_;  // under mutex_; stopped when the follower reports something
   std::optional<machine::AsyncFollower> follower_;  // last, since it uses the members above
@@ -418,7 +416,7 @@ class RenderJob {
     return report;
   }
 
-  // Needs a thread of its own, because a round can hang, and must not wait for the store.
+  // Runs on its own thread, because a round can hang, and a round must not wait for the store.
   void report_progress(Store& store, const std::stop_token& stop) {
     registry::MissingKey key(store);
     for (bool is_denied = false; sleep_for(std::chrono::seconds(is_denied ? 30 : 1), stop);) {
@@ -431,7 +429,7 @@ class RenderJob {
     }
   }
 
-  // Makes the same checks at the start as after SIGHUP.
+  // Parses and validates the template, both at startup and after SIGHUP.
   Result<Template> accept_template(const std::string& text) const {
     const std::string& name = options_.template_name;
     const auto wrong = [&name](const Error& error) {
@@ -443,7 +441,7 @@ class RenderJob {
     const Result<Filled> tried =
         parsed->fill({.services = options_.source.services, .values = values});
     if (!tried) return wrong(tried.error());
-    // If the file cannot be read, the next round says so.
+    // Ignore a read error here, because the next round reports it.
     if (const auto old = file_->read()) {
       if (const Result<void> whole = check_template(*parsed, *old, values); !whole)
         return wrong(whole.error());
@@ -479,7 +477,7 @@ class RenderJob {
 
 Result<std::string> read_template(const std::string& name, const std::string& output) {
   if (const auto known = built_in_template(name)) {
-    // A file called nginx is a program. The output, FILE or the shell's for --show, is no template.
+    // Ignore a file named like the program (nginx), an empty file, and the output file itself.
     namespace fs = std::filesystem;
     std::error_code absent;
     const bool is_ambiguous = name.contains('-') && fs::is_regular_file(name, absent) &&

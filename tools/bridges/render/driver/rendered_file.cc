@@ -56,7 +56,7 @@ bool is_mount_point(const fs::path& path) {
          (there.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
 }
 
-// The file is never empty in between, and a full disk shows before its first byte changes.
+// Overwrites the file without emptying it first. A full disk is detected before any byte changes.
 Result<void> overwrite(const std::string& path, std::string_view text) {
   const UniqueFd file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
   if (!file.valid()) return cannot_write(path);
@@ -70,8 +70,8 @@ Result<void> overwrite(const std::string& path, std::string_view text) {
   return {};
 }
 
-// Lets a new or removed name survive a power cut. The change is in force already, so a folder that
-// cannot be read or synced must not keep it from being checked and loaded.
+// Makes a rename or removal survive a power failure. Errors are ignored, because the change is
+// already visible, and the file must still be checked and loaded.
 void sync_folder_of(const fs::path& file) {
   const fs::path path = file.has_parent_path() ? file.parent_path() : ".";
   const UniqueFd folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
@@ -85,7 +85,7 @@ bool is_private_folder(const fs::path& path) {
 }
 
 constexpr char kRecordEnding[] = ".conclave";
-// These two are deleted, so they have names that no file of the user's has.
+// `render` deletes the files with these two endings, so they must not match a user's file.
 constexpr char kFallbackEnding[] = ".conclave-fallback";
 constexpr char kReloadEnding[] = ".conclave-reload";
 
@@ -125,7 +125,7 @@ class RenderedFile final : public OutputFile {
     if (!place) return place.error();
     place_ = *place;
     if (place_.in_place) return written_;
-    // Old files in /tmp are cleared away on many hosts.
+    // Recreate the temporary folder if needed, because many hosts delete old files in /tmp.
     if (!temp_folder_.empty() && !is_private_folder(temp_folder_)) {
       if (Result<void> made = make_temp_folder(); !made) return made.error();
     }
@@ -240,8 +240,8 @@ class RenderedFile final : public OutputFile {
     return make_temp_folder();
   }
 
-  // The same folder for each run, so that the next one finds the record. The inode tells apart the
-  // files that containers with a common /tmp have at one path.
+  // Each run uses the same folder, so that the next run finds the record. The name depends on the
+  // inode, because containers that share /tmp may have different files at the same path.
   Result<void> make_temp_folder() {
     struct stat file {};
     if (::stat(place_.path.c_str(), &file) != 0) return cannot_write(place_.path);
@@ -259,20 +259,20 @@ class RenderedFile final : public OutputFile {
     return {};
   }
 
-  // The file's hidden neighbour with this ending.
+  // Returns the path of the hidden companion file with this ending.
   fs::path sidecar_path(const std::string& ending) const {
     return (temp_folder_.empty() ? place_.path.parent_path() : temp_folder_) /
            ("." + place_.path.filename().string() + ending);
   }
 
-  // Writes a file that only those can read who can read the rendered one.
+  // Writes a file that is readable only by the users who can read the rendered file.
   Result<void> write_with_permissions(const fs::path& path, const std::string& text) const {
     const bool is_access_given = access_.user || access_.group || access_.mode;
     if (std::error_code unknown; is_access_given && !fs::exists(place_.path, unknown))
       return create_file(path, text, access_);
     Result<void> written = write_successor(path, place_.path, text);
     if (written || !is_mount_point(place_.path)) return written;
-    // A mount point keeps its owner anyway, who may be another user.
+    // Fall back to a private file. A mounted file is overwritten, so it keeps its owner anyway.
     const UniqueFd own(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
     return own.valid() ? write_synced(path, text) : written;
   }
@@ -286,8 +286,8 @@ class RenderedFile final : public OutputFile {
     return good;
   }
 
-  // Runs the lines in their order, until one fails. `too_long`: the error for a line that is ended
-  // after --exec-timeout.
+  // Runs the shell commands in order, until one fails. `too_long` is the error code for a command
+  // that exceeds --exec-timeout.
   Result<void> run(std::vector<GuardedCommand>& lines, const std::string& flag,
                    const std::string& file, Errc too_long) {
     for (GuardedCommand& line : lines) {
@@ -320,7 +320,7 @@ class RenderedFile final : public OutputFile {
   std::vector<GuardedCommand> checks_{};
   std::vector<GuardedCommand> installed_checks_{};
   std::vector<GuardedCommand> exec_{};
-  // For a FIFO or a device.
+  // For a FIFO or a device, the last text and the record are kept in memory.
   std::optional<std::string> written_{};
   std::string record_{};
 };
@@ -329,7 +329,7 @@ class RenderedFile final : public OutputFile {
 
 Result<std::unique_ptr<OutputFile>> open_file(const FileOptions& options,
                                               std::span<char> command_line, std::stop_token stop) {
-  // Absolute, because the shell lines get this path and may change their directory.
+  // Make the path absolute, because the shell commands get it and may change their directory.
   std::error_code unknown;  // the path then stays relative
   const fs::path whole = fs::absolute(options.path, unknown);
   auto file = std::make_unique<RenderedFile>(unknown ? options.path : whole.string(), options,
