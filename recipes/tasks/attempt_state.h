@@ -52,7 +52,7 @@ struct AttemptState {
   Instant granted_at{};
 
   std::vector<GroupMember> group{};
-  std::vector<Op> unreserve{};  // deletes the group's unused claims; goes with deleting `lock_key`
+  std::vector<Op> unreserve{};  // deletes the group's unused claims when `lock_key` is deleted
   // Set if another take() call has already started this task, so that no lock or search is needed.
   std::optional<StartOutcome> start{};
 

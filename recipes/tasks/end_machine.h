@@ -17,7 +17,7 @@ struct End {
   Txn writes{};           // used only by Kind::finish
   std::string reason{};   // used only by Kind::fail
   std::string output{};   // used only by Kind::fail
-  bool is_quick = false;  // the task is put back within kQuickRequeue of its start
+  bool is_quick = false;  // the task is requeued within kQuickRequeue of its start
 };
 
 // The evidence of how an attempt ended, collected after its claim key has been deleted.
@@ -32,7 +32,7 @@ enum class EndOutcome : std::uint8_t { written, not_written, unknown };
 // Decides whether the write that ends an attempt was applied, after its response was lost.
 EndOutcome outcome_of(End::Kind kind, const EndTraces& traces);
 
-// Finishes, fails or puts back a task (step 4 in task_machine.cc). Returns the user's Txn results.
+// Finishes, fails or requeues a task (step 4 in task_machine.cc). Returns the user's Txn results.
 //
 // Invariants:
 // - Each write checks the claim key and deletes it, so at most one write per attempt takes effect.

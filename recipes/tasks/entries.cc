@@ -238,7 +238,7 @@ Txn status_txn(const Keys& keys) {
                       read_prefix(keys.batch())}};
 }
 
-// A worker writes both keys together. An operator of any release writes the limit alone.
+// A worker writes `limit` and `worker_limit` in one Txn, whereas an operator writes only `limit`.
 bool is_limit_from_worker(const Keys& keys, const GetResult& state) {
   const std::int64_t marked_at = key_in(state, keys.worker_limit()).mod_revision;
   return marked_at != 0 && marked_at == key_in(state, keys.limit()).mod_revision;

@@ -20,7 +20,7 @@ namespace conclave::tasks {
 constexpr std::int64_t kDueAfterDeath = 0;
 constexpr std::int64_t kDueAtOnce = 1;
 constexpr std::chrono::milliseconds kLongestPause = std::chrono::hours(1);
-// If a task is put back this many times in a row, each time within kQuickRequeue of its start, it
+// If a task is requeued this many times in a row, each time within kQuickRequeue of its start, it
 // goes to the end of the queue. Otherwise it would keep all other tasks from starting.
 constexpr std::int64_t kQuickRequeuesToYield = 5;
 constexpr std::chrono::milliseconds kQuickRequeue = std::chrono::seconds(1);
@@ -77,7 +77,7 @@ struct Record {
   std::string reason{};
   // Whether `output/ID` has the latest failure's output. If false, that key may exist but is stale.
   bool has_output = false;
-  std::int64_t quick_requeues = 0;  // how many times in a row the task was put back quickly
+  std::int64_t quick_requeues = 0;  // how many times in a row the task was requeued quickly
   // The remaining fields describe the latest attempt.
   std::string slot{};
   HolderInfo worker{};

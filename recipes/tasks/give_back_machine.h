@@ -37,7 +37,7 @@ class ReleaseMachine final : public machine::TxnLoop<void>, public session::Sess
     if (!is_reading_) return response.succeeded ? end({}) : void();
     const KeyValue& task = key_at(response, 0);
     Record record = Record::of(task);
-    // This attempt did not end in a quick put-back, so reset the count of consecutive put-backs.
+    // This attempt did not end in a quick requeue, so reset the count of consecutive requeues.
     if (record.slot == state_->slot) record.quick_requeues = 0;
     std::vector<Op> ops = after_giving_back(state_->keys, record, state_->slot, clocks.wall_ms);
     if (ops.empty()) return end({});

@@ -13,10 +13,10 @@ namespace conclave::tasks {
 
 using namespace std::chrono_literals;
 
-// Keeps a broken machine, which fails at once and so is always free, from using up the attempts of
-// sound tasks. Corrupt inputs look the same, so the worker only slows down. No I/O is done.
+// Slows down a worker whose tasks keep failing. A broken host fails fast, so it would use up the
+// attempts of good tasks. Corrupt inputs look the same, so the worker never stops. No I/O is done.
 struct Restraint {
-  // A worker that is free takes a task within this time. One that does not is not waited for.
+  // An idle worker normally takes a task within this time, so we wait no longer for other workers.
   static constexpr Duration kTimeToTake = 2s;
 
   void on_end(bool has_failed, Instant now) {
@@ -24,8 +24,8 @@ struct Restraint {
     ended_at = now;
   }
 
-  // Takes the keys in started/, and the place of the first retry if that is due. A task that ran at
-  // the previous look may have ended only now.
+  // Records whether other workers are active. `started` has the keys in started/, and `due` is the
+  // key of the first due retry, or "". Workers that were busy at the last call still count as busy.
   void look(std::span<const KeyValue> started, const std::string& due, Instant now) {
     if (std::exchange(first_due, due) != due) retries_move_until = now + kTimeToTake;
     const bool are_busy = std::ranges::any_of(started, [this](const KeyValue& kv) {
@@ -34,7 +34,7 @@ struct Restraint {
     if (std::exchange(saw_others_busy, are_busy) || are_busy) others_busy_until = now + kTimeToTake;
   }
 
-  // If nobody else does the work, a long pause would only delay a batch with many corrupt inputs.
+  // The pause is long only while other workers are busy. Otherwise it would just delay the batch.
   Duration pause_left(Instant now) const {
     if (failures < 3) return {};
     const Duration longest = now < others_busy_until ? 5min : std::min<Duration>(retry_pause, 1s);
@@ -52,7 +52,7 @@ struct Restraint {
     });
   }
 
-  // Returns 2 if the worker has failed the task, 1 if another one on its host has, and otherwise 0.
+  // Returns 2 if the task has failed on `worker`, 1 if elsewhere on the same host, and otherwise 0.
   static int nearness(const Record& task, const std::string& worker) {
     const std::string host = worker.substr(0, worker.rfind(':') + 1);
     if (std::ranges::count(task.failed_by, worker) > 0) return 2;
@@ -63,9 +63,9 @@ struct Restraint {
 
   std::string self{};
   Duration retry_pause{};
-  std::int64_t failures = 0;  // in a row
-  Instant ended_at{};         // of the latest attempt
-  std::string first_due{};    // While it keeps changing, somebody takes the retries.
+  std::int64_t failures = 0;  // the number of consecutive failed attempts
+  Instant ended_at{};         // when the latest attempt ended
+  std::string first_due{};    // the first due retry; it changes while workers take retries
   Instant retries_move_until = Instant::min();
   bool saw_others_busy = false;
   Instant others_busy_until = Instant::min();

@@ -17,7 +17,7 @@ using Kind = SearchResult::Kind;
 using session::hex16;
 
 enum SearchRead : std::uint8_t { kState, kStarted, kClaims, kRetries, kFarRetries, kWaiting };
-constexpr std::size_t kWorkers = kWaiting + 1;  // only with `reads_workers_`
+constexpr std::size_t kWorkers = kWaiting + 1;  // this read is sent only with `reads_workers_`
 
 // A transaction may have 128 operations, and moving one task takes three.
 constexpr std::size_t kMovesMax = 40;
@@ -54,7 +54,7 @@ Txn Search::request(std::int64_t wall_ms) {
   Get waiting = first_of(keys_.waiting(hex16(window_begin_)), window_end);
   if (!hints_.group_nonces.empty()) waiting.limit = kGroupMax;
   Get retries = first_of(keys_.retry(), reads_all_ ? end : keys_.retry(not_due));
-  if (reads_workers_) retries.limit = 100;  // The first ones may be left to other workers.
+  if (reads_workers_) retries.limit = 100;  // we may leave some retries to other workers
   Txn txn{.success = {
               read_prefix(keys_.state()), read_slots(keys_.started()), read_slots(keys_.claim()),
               std::move(retries),
@@ -182,7 +182,7 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
     Record task = Record::of(place);
     task.place = place.key.substr(keys_.root().size());
     if (!found.tasks.empty()) {
-      // Tasks that start together may share a fence. Start a task alone if it was just put back,
+      // Tasks that start together may share a fence. Start a task alone if it was just requeued,
       // because after_yielding() may then need a unique fence to build the task's new key.
       if (task.quick_requeues > 0 || found.tasks.front().quick_requeues > 0) break;
       // Check that no task was added between the previous task and this one. Searches begin at
@@ -194,7 +194,7 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
   }
   compares.insert(compares.end(),
                   {unchanged(state, keys_.limit()), unchanged(state, keys_.paused())});
-  // Writing state/head counts a task start. Skip it for a put-back task, which was counted before.
+  // Writing state/head counts a task start. Skip it for a requeued task, which was counted before.
   const Record& first = found.tasks.front();
   if (first.state() == TaskState::waiting && first.quick_requeues == 0) raise_head(found, state);
   return found;

@@ -75,7 +75,7 @@ class Search {
   Hints& hints_;
   DoneBounds bounds_;
   bool is_restrained_;          // whether the search obeys Hints::restraint
-  bool reads_workers_ = false;  // once set, each read has what the restraint needs
+  bool reads_workers_ = false;  // whether reads also list the workers and the started tasks
   std::uint64_t window_begin_ = 0;
   bool lists_started_ = false;
   bool reads_all_ = false;  // whether the next read covers all retries and all waiting tasks

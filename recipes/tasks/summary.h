@@ -30,7 +30,8 @@ struct TaskQueueRecord {
   std::vector<TaskInfo> running{};
   std::vector<TaskInfo> retrying{};
   std::vector<TaskInfo> failed{};
-  std::optional<std::int64_t> failed_earlier = 0;  // before the present batch; nullopt: unknown
+  // Failures before this batch, or nullopt if unknown.
+  std::optional<std::int64_t> failed_earlier = 0;
   // Maps the id of each task in `failed` to the revision at which it failed. The console uses this
   // to refuse a retry if the task has failed again since the page showed it.
   std::map<std::string, std::int64_t> failed_at{};

@@ -109,7 +109,7 @@ Result<Token> parse_token(std::string_view text) {
 Task::Task(std::shared_ptr<Attempt> attempt)
     : Holding(attempt->claim()), attempt_(std::move(attempt)) {}
 
-// The attempt releases the claim, so Holding must not.
+// drop() releases the claim, so let_go() keeps the base class from releasing it again.
 Task& Task::operator=(Task&& other) noexcept {
   if (this == &other) return *this;
   drop(std::exchange(attempt_, std::move(other.attempt_)));

@@ -255,8 +255,8 @@ void TaskMachine::start_task(Moment moment, SearchResult found) {
   reserve_claims(moment.now);
 }
 
-// Creates empty claims, in any order. They must go with the lock's key unless the start fills them,
-// or they would hide dead workers from the next search. So they begin on the lock's lease.
+// Creates an empty claim key for each group member. An unused claim would hide a dead worker from
+// the next search. So the claims use the lock's lease, and expire with the lock, until the start.
 void TaskMachine::reserve_claims(Instant now) {
   using enum Compare::Target;
   for (const GroupMember& member : state_->group) {
@@ -269,7 +269,7 @@ void TaskMachine::reserve_claims(Instant now) {
         Txn{.compares = {absent(keys_.started(member.state->slot))}, .success = {Delete{claim}}});
     start_txn_.failure.insert(start_txn_.failure.begin() + 1, state_->unreserve.back());
   }
-  // Give all these requests the id of the last one, so that on_answer() hears of each.
+  // Give all these requests the id of the last one, so that on_answer() gets every response.
   open_reservations_ = state_->group.size();
   for (session::ClaimAction& sent : std::span(actions_).last(open_reservations_))
     std::get<session::SendTxn>(sent).request = std::get<session::SendTxn>(actions_.back()).request;
@@ -342,8 +342,8 @@ void TaskMachine::on_started(Moment moment, const TxnResult& response) {
   actions_.emplace_back(session::Granted{state_->fence});
 }
 
-// An idle worker can hold the lock forever while it waits for a task. A try, a short time-out and
-// `until_empty` must still end if there is no task, so they poll while they wait for the lock.
+// An idle worker can hold the lock forever while it waits for a task. try_take(), a short timeout
+// and `until_empty` must still return if there is no task, so they poll while they wait.
 Instant TaskMachine::next_look(Instant now) const {
   if (take_.only_if_free || may_outlast_deadline()) return now + kLookOfTry;
   return take_.until_empty ? now + kLookUntilEmpty : Instant::max();

@@ -101,7 +101,7 @@ class TaskMachine final : public session::ClaimMachine {
   std::int64_t changed_revision_ = 0;  // revision of the latest watch event
 
   Txn start_txn_;
-  std::size_t open_reservations_ = 0;  // `start_txn_` is sent when all have been answered
+  std::size_t open_reservations_ = 0;  // requests in flight; `start_txn_` is sent after the last
   bool is_start_in_doubt_ = false;
   bool has_watched_claim_ = false;
 };

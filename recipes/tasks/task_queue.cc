@@ -151,7 +151,7 @@ std::optional<AddReport> settle_at_once(const std::string& name, const std::vect
   return added.empty() ? std::optional(AddReport()) : std::nullopt;
 }
 
-// Neither failed tasks nor a mistyped name may look like a batch that is done.
+// Returns an error for failed tasks or an unknown queue, so that neither looks like success.
 Result<TaskQueueStatus> end_of_wait(const std::string& name, const TaskQueueStatus& status,
                                     bool has_had_batch) {
   if (!status.exists && !has_had_batch) return Error{Errc::not_found, "there is no queue " + name};

@@ -99,7 +99,7 @@ struct TaskQueueStatus {
   // task is waiting or running. The count is nullopt for the rest of the batch if release 0.9
   // has added the tasks, or if tasks are removed while the store is full.
   std::optional<std::int64_t> finished{};
-  // A worker has stored `limit`. False if set_limit() has, or a worker of release 0.11 or earlier.
+  // True if a worker has stored `limit`. False after set_limit(), or for a worker of 0.11 or older.
   bool is_limit_from_worker = false;
 
   std::int64_t unfinished() const { return waiting + running + abandoned + retrying; }
@@ -206,7 +206,7 @@ class TaskQueue {
  private:
   Store* store_;
   std::string name_;
-  // An empty batch creates no queue, but wait() may follow it.
+  // Set by add(). Adding no tasks creates no queue, but a later wait() must still succeed.
   std::shared_ptr<std::atomic<bool>> has_had_batch_ = std::make_shared<std::atomic<bool>>(false);
 };
 

@@ -35,8 +35,8 @@ struct TaskWorkerOptions {
   // Lets the tasks of up to 13 concurrent take() calls share a fence, which saves a write for each
   // task. Each new attempt at a task still gets a higher fence than the previous attempt.
   bool group_starts = false;
-  // With this, take() fails with refused if another worker has stored a higher limit than
-  // `initial_limit`. A limit from TaskQueue::set_limit() still wins.
+  // If true, take() fails with refused if another worker has stored a higher limit than
+  // `initial_limit`. A limit from TaskQueue::set_limit() is always accepted.
   bool refuses_higher_limit = false;
 };
 
@@ -56,8 +56,8 @@ struct TakeOptions {
 // order: tasks of dead workers (once their session expires), put-back tasks, due retries, and new
 // tasks. If a task's worker dies a second time or more, the task first waits for its retry pause.
 //
-// After three failures in a row, take() pauses, longer each time. For a limited time, it leaves a
-// task that has failed here to a process that has not tried it. try_take() does neither.
+// After three failures in a row, take() pauses, longer each time. If a task has failed on this
+// host, take() lets other workers have its retry for a limited time. try_take() does neither.
 //
 // With a lasting session (session.h), the worker survives any outage. Reuse one TaskWorker for all
 // your take() calls, because the queue counts each object as a worker. The first take() creates a

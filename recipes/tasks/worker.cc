@@ -15,7 +15,7 @@
 namespace conclave::tasks {
 namespace {
 
-// How long to wait before a retry if no lease was granted, the store was full, or we stepped back.
+// The delay before a retry if no lease was granted, the store was full, or the worker backs off.
 constexpr Duration kPauseAfterSetback = std::chrono::milliseconds(500);
 
 constexpr Duration kStrayKeyInterval = std::chrono::seconds(30);
@@ -24,7 +24,7 @@ Error cancelled() {
   return {Errc::cancelled, "the wait for a task was cancelled"};
 }
 
-// `registered` is the answer to the transaction of Worker::register_worker().
+// `registered` is the response to the transaction of Worker::register_worker().
 Result<void> check_stored_limit(const WorkerConfig& config, const TxnResult& registered,
                                 std::string_view key_namespace) {
   if (registered.succeeded || !config.options.refuses_higher_limit) return {};
@@ -114,7 +114,7 @@ void Worker::list_keys(session::KeySet& keys) const {
   for (const auto& take : takes_) {
     if (take->claim) keys.insert(take->state->lock_key);
   }
-  // A give-back deletes its lock key together with the reserved claims, which must not outlast it.
+  // A ReleaseMachine deletes its own lock key, in the same Txn as the reserved claims.
   keys.insert(open_releases_.begin(), open_releases_.end());
 }
 

@@ -66,7 +66,7 @@ class Worker final : public session::SessionMember, public std::enable_shared_fr
   Executor::TimerId pause_timer_ = 0;
   Error last_error_{Errc::unavailable, "no answer from the cluster"};
 
-  std::multiset<std::string> open_releases_;  // their lock keys
+  std::multiset<std::string> open_releases_;  // the lock key of each running ReleaseMachine
   int closing_sessions_ = 0;
   bool is_closed_ = false;
   std::function<void()> on_closed_;

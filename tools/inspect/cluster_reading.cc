@@ -27,7 +27,7 @@ namespace {
 
 constexpr std::chrono::milliseconds kMemberTimeout(2'000);
 
-// What is behind an endpoint. The ids are 0 if they are not known.
+// An endpoint's status and identity. The ids are 0 if they are not known.
 struct EndpointResponse {
   Result<etcdserverpb::StatusResponse> status;
   std::uint64_t cluster_id = 0;
@@ -63,7 +63,7 @@ EndpointResponse ask_endpoint(Client& client, const std::string& endpoint,
     response.cluster_id = response.status->header().cluster_id();
     response.member_id = response.status->header().member_id();
   } else if (response.is_refused() || !client.options().user.empty()) {
-    // Another cluster refuses our token, or waits in vain to learn of it.
+    // A foreign cluster rejects our token or times out on it, so ask again without a token.
     const ResponseHeader identity =
         ask_identity(client, endpoint, options).value_or(ResponseHeader());
     response.cluster_id = identity.cluster_id;
@@ -77,7 +77,7 @@ void ask_at_once(Client& client, const std::vector<std::string>& endpoints,
   std::vector<std::future<EndpointResponse>> asked;
   asked.reserve(endpoints.size());
   for (const std::string& endpoint : endpoints) {
-    // If no thread can be started, get() asks.
+    // If no thread can be started, the request is deferred, and get() below sends it.
     asked.push_back(std::async(std::launch::async | std::launch::deferred, ask_endpoint,
                                std::ref(client), endpoint, options));
   }
@@ -90,7 +90,7 @@ bool is_absent_founder(const etcdserverpb::Member& member) {
   return !member.name().empty() && member.clienturls().empty();
 }
 
-// Returns the server's list, which is empty if there is no answer.
+// Fills in `members`, and returns the server's list, which is empty if there is no response.
 etcdserverpb::MemberListResponse list_members(Client& client, const ClusterState& before,
                                               const CallOptions& options,
                                               std::vector<MemberState>& members) {
@@ -115,8 +115,8 @@ bool is_address_of(const MemberState& member, const std::string& endpoint) {
   return endpoint == url || endpoint == url.substr(url.rfind('/') + 1);
 }
 
-// Servers that etcd has restored with the same flags have the same ids. But one server that has two
-// addresses cannot go back in its log between two questions.
+// Whether two endpoints are separate servers with the same ids, as after restoring etcd twice. If
+// they were one server, its Raft index could not go down between our requests.
 bool are_copies(Client& client, const std::string& one, const std::string& other,
                 std::uint64_t member_id, const CallOptions& options) {
   std::vector<std::uint64_t> indexes;
@@ -128,8 +128,8 @@ bool are_copies(Client& client, const std::string& one, const std::string& other
   return !std::ranges::is_sorted(indexes);
 }
 
-// --force-new-cluster keeps the id of the cluster, but drops the other members. Those still list
-// the survivor, so only its own list shows the split.
+// Whether `endpoint` has left our cluster through --force-new-cluster, which keeps the cluster id.
+// The other members still list that server, so only its own member list shows the split.
 bool has_given_up(Client& client, const std::string& endpoint, const EndpointResponse& response,
                   const EndpointResponse& own, const CallOptions& options) {
   if (!response.status || !own.status || own.status->leader() == 0 ||
@@ -142,7 +142,7 @@ bool has_given_up(Client& client, const std::string& endpoint, const EndpointRes
          });
 }
 
-// Takes the answers of other clusters out of `answers`, and names their endpoints in `cluster`.
+// Removes other clusters' entries from `responses`, and lists their endpoints in `cluster`.
 void separate_foreign(Client& client, std::uint64_t listing_cluster, const CallOptions& options,
                       EndpointResponses& responses, ClusterState& cluster) {
   const auto is_listed = [&cluster](const EndpointResponse& response) {
@@ -175,8 +175,8 @@ void separate_foreign(Client& client, std::uint64_t listing_cluster, const CallO
   });
 }
 
-// A restore gives every member a new id. So a server of another cluster that has the peer URLs of a
-// listed member is that member, on the other side of a restore, and gets its id in `heard`.
+// Detects a partial restore, which gives members new ids. If a foreign server has the peer URLs of
+// a listed member, it is that member, so its entry in `heard` gets the listed member's id.
 void recognize_restored(Client& client, const etcdserverpb::MemberListResponse& list,
                         const CallOptions& options, const ClusterState& cluster,
                         EndpointResponses& heard) {
@@ -198,13 +198,13 @@ bool has_answered(const EndpointResponses& responses, std::uint64_t member_id) {
                              [&](const auto& one) { return one.second.member_id == member_id; });
 }
 
-// Looks for the members at whose address another server has answered. `heard` has all answers so
-// far, also those of other clusters. Adds the answers of the members that it finds to `answers`.
+// Looks for members at whose address a different server has responded, and adds their responses to
+// `responses`. `heard` has all responses so far, including those of other clusters.
 void find_misaddressed(Client& client, const etcdserverpb::MemberListResponse& list,
                        const ClusterState& before, const CallOptions& options,
                        const EndpointResponses& heard, EndpointResponses& responses,
                        ClusterState& cluster) {
-  // The console asks again and again, so it spends little on a member that it has missed before.
+  // The console polls repeatedly, so use few retries for a member that was not found before.
   constexpr int kRetriesAfterMiss = 2;
   for (MemberAddress& address : member_addresses(list, {})) {
     const auto member = std::ranges::find(cluster.members, address.member_id, &MemberState::id);
@@ -228,9 +228,9 @@ void find_misaddressed(Client& client, const etcdserverpb::MemberListResponse& l
   }
 }
 
-// Members that start empty with their former flags found a cluster with the same ids as before. A
-// member that still has its data refuses their Raft leader, and so looks as if it were cut off. But
-// a member that is only cut off cannot be ahead of the leader, or have data without having joined.
+// Detects diverged logs. Members that restart empty found a cluster with the same ids as before,
+// and a member that kept its data rejects their Raft leader. That looks like a partition, but a
+// partitioned member cannot be ahead of the leader, or have data without having joined.
 bool has_other_history(Client& client, const EndpointResponse& response,
                        const EndpointResponses& responses, const CallOptions& options) {
   constexpr std::int64_t kEmptyStoreRevision = 1;
@@ -245,7 +245,7 @@ bool has_other_history(Client& client, const EndpointResponse& response,
   const auto status = link.call<api::StatusCall>();
   if (!status || status->leader() != leader->second.member_id) return false;
   if (revision > status->header().revision()) return true;
-  // After a restore, every member has data before it has joined. Empty members never get this far.
+  // Skip the next test in a restored cluster, where members have data before they have joined.
   if (status->header().revision() >= api::kRevisionBump) return false;
   const auto list = link.call<api::MemberListCall>();
   return list && std::ranges::any_of(list->members(), [&response](const etcdserverpb::Member& one) {
@@ -293,7 +293,7 @@ void describe_member(MemberState& member, const etcdserverpb::StatusResponse& st
   member.knows_leader = status.leader() != 0;
 }
 
-// The answers from before and after a hand-over name two leaders, so those members are asked again.
+// Responses from before and after a leader change may show two leaders, so ask those again.
 void confirm_leaders(Client& client, const CallOptions& options, EndpointResponses& responses) {
   if (std::ranges::count_if(responses, [](const auto& one) { return one.second.leads(); }) < 2)
     return;
@@ -304,7 +304,7 @@ void confirm_leaders(Client& client, const CallOptions& options, EndpointRespons
   }
 }
 
-// etcd does not say that it is stalled. So a member that lacks entries has to apply one.
+// etcd does not report stalls. So a lagging member counts as stalled if it applies nothing in 5 s.
 void find_stalled_etcd(Client& client, const ClusterState& before, const CallOptions& options,
                        const EndpointResponses& responses, ClusterState& cluster) {
   const client::MemberError stall{
@@ -318,7 +318,7 @@ void find_stalled_etcd(Client& client, const ClusterState& before, const CallOpt
         !member->errors.empty()) {
       continue;
     }
-    // The console asks again and again, and does not wait for the same stall twice.
+    // The console polls repeatedly, so do not wait again for a stall that is already known.
     const auto earlier = std::ranges::find(before.members, member->id, &MemberState::id);
     const bool is_known = earlier != before.members.end() &&
                           earlier->errors == std::vector{stall} && earlier->lag <= member->lag;
@@ -346,8 +346,8 @@ void find_stale_endpoints(const EndpointResponses& responses, ClusterState& clus
   }
 }
 
-// Compares each member's revocations with those of all members together. If no member reports any
-// list, only the roles show them, and only an administrator may list those.
+// Compares each member's revocations with the union of all members' lists. If no member reports a
+// list, the revocations are read from the role names, which only an administrator may list.
 void find_lacking_revocations(Client& client, const CallOptions& options,
                               const EndpointResponses& responses, ClusterState& cluster) {
   std::vector<std::pair<MemberState*, tls::RevocationList>> lists;
@@ -372,7 +372,7 @@ void find_lacking_revocations(Client& client, const CallOptions& options,
     member->lacking_revocations = all.missing_from(own).size();
 }
 
-// One file may serve as key and as CA file at once. A pipe cannot be read a second time.
+// Skips a CA file that is also the client's key file, and a pipe, which cannot be read twice.
 bool has_key_in_ca_file(const ClientOptions& options) {
   std::error_code unknown;
   const std::string& path = options.tls.ca_file;
@@ -382,7 +382,7 @@ bool has_key_in_ca_file(const ClientOptions& options) {
   return text && tls::holds_private_key(*text);
 }
 
-// A user who may not read the key learns nothing.
+// Probes old revisions to see how much history is kept. Without permission, it finds none.
 void measure_history(Client& client, const CallOptions& options, ClusterState& cluster) {
   constexpr std::int64_t kYoungRevisions = 500;
   constexpr std::int64_t kLongHistoryRevisions = 200'000;
@@ -401,7 +401,7 @@ void measure_history(Client& client, const CallOptions& options, ClusterState& c
 
 ClusterState read_cluster(Client& client, const ClusterState& before, const std::stop_token& stop) {
   const CallOptions options{std::min(kMemberTimeout, client.options().request_timeout), stop};
-  // This call also logs in, so that the time for a login is not held against a member.
+  // list_members() also logs in, so the login does not count against any member's timeout.
   ClusterState cluster;
   const auto list = list_members(client, before, options, cluster.members);
   // The endpoints come first: what the members advertise may not be reachable from here.

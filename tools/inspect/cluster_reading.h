@@ -84,7 +84,7 @@ struct ClusterState {
 ClusterState read_cluster(Client& client, const ClusterState& before,
                           const std::stop_token& stop = {});
 
-// Asks the endpoints in parallel which machine they run on. Maps the id of each member of
+// Asks the endpoints in parallel which host they run on. Maps the id of each member of
 // `cluster_id` that responds to its own_fingerprint(), or to "" if it reports none.
 std::map<std::uint64_t, std::string> read_fingerprints(Client& client, std::uint64_t cluster_id,
                                                        const std::vector<std::string>& endpoints,

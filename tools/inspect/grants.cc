@@ -64,8 +64,8 @@ Result<Grants> permissions_by_roles(Client& client, const std::string& user_name
   return Grants{merged(std::move(permissions.reads)), merged(std::move(permissions.writes))};
 }
 
-// Behind a proxy, the store may know the client by another name than that of its certificate. The
-// client can then only try.
+// Behind a proxy, the store may know the client by a name other than its certificate's. If the
+// roles cannot be read, this falls back to probing the ranges in `tried`.
 Result<Grants> permissions_by_certificate(Client& client, const KeyRanges& tried,
                                           const CallOptions& options) {
   if (const std::string name = user_name_of(client); !name.empty()) {
@@ -86,7 +86,7 @@ Result<Grants> permissions_by_certificate(Client& client, const KeyRanges& tried
 Result<std::int64_t> probe_ranges(Client& client, const KeyRanges& ranges,
                                   const CallOptions& options) {
   for (auto next = ranges.begin();;) {
-    // The store checks the rights for both branches, and carries out the empty one.
+    // The store checks permissions for both branches, but runs only the empty success branch.
     Txn txn;
     for (; next != ranges.end() && txn.failure.size() < kOperationsInTxn; ++next) {
       txn.failure.emplace_back(Get{.key = next->request_key(), .range_end = next->request_end()});

@@ -10,7 +10,7 @@ namespace conclave::inspect {
 KeyRange KeyRange::of_request(const std::string& key, const std::string& range_end) {
   const std::string zero(1, '\0');
   if (range_end.empty()) return {key, key + zero};
-  // No key is empty, so a range from the zero byte has the first key.
+  // No key is empty, so a range that starts at "\0" has no lower bound.
   return {key == zero ? "" : key, range_end == zero ? "" : range_end};
 }
 

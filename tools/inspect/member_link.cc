@@ -10,7 +10,7 @@
 namespace conclave::inspect {
 namespace {
 
-// A load balancer that chooses at random then misses a member in fewer than 1 of 20,000 checks.
+// With this many retries, a random load balancer misses a member in under 1 of 20,000 checks.
 constexpr int kRetriesPerMember = 10;
 
 bool means_own_host(const Url& url) {

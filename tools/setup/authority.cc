@@ -29,7 +29,7 @@ using Crl = std::unique_ptr<X509_CRL, decltype(&X509_CRL_free)>;
 
 constexpr std::time_t kDay_s = std::time_t{24} * 60 * 60;
 constexpr std::int64_t kAuthorityDays = 3650;
-// A certificate must be valid at once on a machine whose clock is a little behind.
+// Certificates are backdated, so that they are valid at once on a host whose clock is behind.
 constexpr std::time_t kBackdating_s = std::time_t{60} * 60;
 
 template <class Write>

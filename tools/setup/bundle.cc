@@ -22,7 +22,7 @@ constexpr std::string_view kBundleFormat = "conclave bundle 1 ";
 constexpr std::array<std::string_view, 3> kKindNames{"member", "client", "administrator"};
 constexpr int kPortsOfMember = 3;
 
-// A file that was copied from a terminal has blanks around its lines.
+// Trims each line, because a bundle that was copied from a terminal may have extra blanks.
 std::string with_trimmed_lines(std::string_view text) {
   std::string lines;
   for (const std::string_view line : split_at(trimmed(text), '\n'))

@@ -14,7 +14,7 @@
 #include "conclave/setup/rights.h"
 #include "conclave/tls/revocation.h"
 
-// A bundle is a file that `conclave setup` passes from machine to machine. The functions here do no
+// A bundle is a file that `conclave setup` passes from host to host. The functions here do no
 // I/O, and all their errors are invalid_argument.
 namespace conclave::setup {
 
@@ -63,7 +63,7 @@ struct Site {
   static Result<Site> decode(std::string_view text);
 };
 
-// Everything that one machine needs. It holds only values, and cannot name a path or a command.
+// Everything that one host needs. It holds only values, and cannot name a path or a command.
 struct Bundle {
   enum class Kind : std::uint8_t { member, client, administrator };
   Kind kind = Kind::client;
@@ -76,7 +76,7 @@ struct Bundle {
   // copied the user's ca.pem into bundles unfiltered, so its bundles may contain the CA's key.
   bool had_authority_key = false;
   tls::RevocationList revocations{};  // the revoked certificates; only a member's bundle has them
-  // The namespace of a client. If it is nullopt, the machine keeps its current namespace. The keys
+  // The namespace of a client. If it is nullopt, the host keeps its current namespace. The keys
   // in `rights` already include the namespace.
   std::optional<std::string> key_namespace{};
   bool learns_members = false;

@@ -29,7 +29,7 @@ Error failure_of(const std::string& what, int number) {
                               is_denied && ::geteuid() != 0 ? "; run this as root" : "")};
 }
 
-// The file is private until it has its group.
+// Creates the file with mode 0600, and sets its final mode only after its group.
 Result<void> write_fresh(const std::filesystem::path& fresh, const WriteFile& file) {
   const int made = ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, kPrivate);
   if (made < 0) return failure_of("write " + file.path.string(), errno);

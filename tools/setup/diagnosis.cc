@@ -54,7 +54,7 @@ constexpr char kOtherCauses[] =
     "bundles are from one directory and not revoked; journalctl -u conclaved on a member says more";
 
 void print_server_log(std::time_t since) {
-  // A machine without a journal still gets the error that follows.
+  // Ignore errors, as on a host without a journal. The caller still reports its own error.
   static_cast<void>(
       carry_out({RunProgram{{"journalctl", "--unit=conclaved", "--since=@" + std::to_string(since),
                              "--lines=12", "--output=cat", "--no-pager", "--quiet"}}},
@@ -96,7 +96,7 @@ Result<void> try_member(const Bundle& bundle, std::time_t began) {
   if (!probe("tcp://" + own.peer_url().address(), kStartTime)) return not_started(began);
   const std::vector<std::string> closed = closed_ports(bundle.site, &Member::peer_url);
   for (const std::string& line : closed) tell(false, line);
-  // Empty members found a cluster only when all of them run, so a long wait would be in vain.
+  // A new cluster forms only once all members run, so wait only briefly if some are down.
   const Duration patience = closed.empty() || bundle.site.has_changed ? kStartTime : kProbeTimeout;
   if (leaves_majority(bundle.site, closed) &&
       probe(own.metrics_url().text() + "/health", patience)) {
@@ -116,7 +116,7 @@ Result<void> try_member(const Bundle& bundle, std::time_t began) {
 Result<bool> try_restored_member(const Url& port, const std::optional<Url>& metrics,
                                  std::time_t began) {
   if (!probe("tcp://" + port.address(), kStartTime)) return not_started(began);
-  // The first member waits in vain here, while the other members are to be restored soon.
+  // Keep this wait short. The first restored member has no quorum until the others are restored.
   constexpr Duration kElectionTime = std::chrono::seconds(6);
   if (metrics && probe(metrics->text() + "/health", kElectionTime)) return true;
   if (!is_open(port)) return not_started(began);
@@ -129,7 +129,7 @@ Result<void> try_client(const Bundle& bundle, const ClientOptions& options) {
   if (const auto response = client->txn(Txn()); !response)
     return with_cause(response.error(), bundle.site);
   for (const Right& right : bundle.rights) {
-    // The store checks the rights of both branches, and without a condition it runs only the first.
+    // The store checks permissions for both branches, but runs only the first, which only reads.
     Txn txn;
     if (right.reads) txn.success.emplace_back(Get{.key = right.key, .count_only = true});
     if (right.writes) txn.failure.emplace_back(Put{.key = right.key});
@@ -140,7 +140,7 @@ Result<void> try_client(const Bundle& bundle, const ClientOptions& options) {
     return Error{Errc::permission_denied, bundle.name + " lacks the right " + right.text() +
                                               "; repeat conclave setup client with its --for"};
   }
-  // Each member stops warning of the former certificate when it has seen the new one.
+  // Contact every member, so that each sees the new certificate and stops warning of the old one.
   for (const std::string& endpoint : options.endpoints) {
     static_cast<void>(client::call_at<api::StatusCall>(*client, endpoint, {},
                                                        {.timeout = std::chrono::seconds(2)}));

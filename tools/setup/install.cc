@@ -41,7 +41,7 @@ bool has_unit(const std::string& name) {
       });
 }
 
-// The packages have installed their units. The tarball's are only copied to this place.
+// Finds the tarball's systemd units that are not installed yet. The packages install their own.
 Result<void> find_missing_units(HostFacts& machine, bool needs_server) {
   const std::filesystem::path shipped = "/usr/share/conclave/systemd";
   std::error_code absent;
@@ -53,7 +53,7 @@ Result<void> find_missing_units(HostFacts& machine, bool needs_server) {
     if (is_unit ? has_unit(name) : name != "conclave-reboot.default" || is_there(place)) continue;
     Result<std::string> text = read_file(file.path());
     if (!text) return text.error();
-    // Without a directory, systemd looks in /usr/local/bin too.
+    // Strip /usr/bin/ from the program's path, so that systemd also searches /usr/local/bin.
     constexpr std::string_view kPackaged = "=/usr/bin/";
     if (const std::size_t at = text->find(kPackaged); at != std::string::npos)
       text->replace(at, kPackaged.size(), "=");
@@ -91,7 +91,7 @@ bool await_server(const Url& url) {
   return true;
 }
 
-// Only the server can tell whether its files have anything in them.
+// Finds out whether the local store was ever used, which only its running server can tell.
 HostFacts::Store examine_store(const HostFacts& machine, Bundle::Kind kind,
                                const InstallOptions& options) {
   using enum HostFacts::Store;
@@ -118,7 +118,7 @@ HostFacts::Store examine_store(const HostFacts& machine, Bundle::Kind kind,
   if (read->revision > 1 || !users || users->users_size() > 0 || !members ||
       members->members_size() > 1)
     return used;
-  // Without systemd, nothing here could stop that server.
+  // Without systemd we cannot stop the server, so a member's store must not be moved aside.
   return machine.has_systemctl || kind != Bundle::Kind::member ? unused : unknown;
 }
 

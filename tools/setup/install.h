@@ -15,17 +15,17 @@ struct InstallOptions {
   bool is_forced = false;
   bool is_dry_run = false;
   // These timeouts apply only if they are longer than a client's defaults, so that short timeouts
-  // in a machine's settings cannot make an installation fail.
+  // in a host's settings cannot make an installation fail.
   std::chrono::milliseconds dial_timeout{};
   std::chrono::milliseconds request_timeout{};
 };
 
-// Implements `conclave setup install`: inspects the machine, applies the plan of install_plan.h,
+// Implements `conclave setup install`: inspects the host, applies the plan of install_plan.h,
 // and verifies the result.
 Result<void> install(const InstallOptions& options);
 
 Result<Bundle> read_bundle(const std::string& path);
-// Inspects the machine, and warns if the machine or the bundle has the CA's private key. `bundle`
+// Inspects the host, and warns if the host or the bundle has the CA's private key. `bundle`
 // may be null. Errors: io.
 Result<HostFacts> gather_facts(const Bundle* bundle, const std::filesystem::path& root);
 

@@ -79,15 +79,15 @@ void add_client(std::vector<Change>& changes, const Bundle& bundle, const HostFa
     changes.emplace_back(RunProgram{{"groupadd", "--system", kClientGroup}});
   add_key_pair(changes, bundle, machine, "client", kClientGroup);
   Settings settings = connection_settings(bundle.site, machine.directory(), "client");
-  // A login would take the place of the certificate's user.
+  // Clear any login, because it would override the certificate's user.
   settings.insert(
       {{"CONCLAVE_USER", ""}, {"CONCLAVE_PASSWORD", ""}, {"CONCLAVE_PASSWORD_FILE", ""}});
   if (bundle.key_namespace) settings[kNamespaceSetting] = *bundle.key_namespace;
   if (is_bare_namespace(bundle.key_namespace.value_or("")))
     settings["CONCLAVE_BARE_NAMESPACE"] = "true";
   const auto with_ours = [&](const std::string& text) {
-    // The operator's own interval stays. So does the lack of one at a renewal: the operator may
-    // have removed the line, or the workstation may no longer have had the former bundle.
+    // Add the default auto-sync interval only at the first installation, and only if none is set.
+    // At a renewal, the operator may have removed the line, or the bundle may have been recreated.
     Settings present = settings_in(text);
     const bool is_renewal = !machine.client_certificate.empty() &&
                             present["CONCLAVE_CERT"] == settings.at("CONCLAVE_CERT");
@@ -101,7 +101,7 @@ void add_client(std::vector<Change>& changes, const Bundle& bundle, const HostFa
   changes.emplace_back(
       WriteFile{machine.client_settings_path(), with_ours(machine.client_settings)});
   if (!machine.has_systemctl) return;
-  // These units run without privileges.
+  // These units run unprivileged, so they need the client group to read the key.
   for (const std::string unit : {"catalog", "console", "dns", "fleetlock", "xds"}) {
     changes.emplace_back(
         WriteFile{"/etc/systemd/system/conclave-" + unit + ".service.d/client-key.conf",
@@ -110,8 +110,8 @@ void add_client(std::vector<Change>& changes, const Bundle& bundle, const HostFa
   changes.emplace_back(RunProgram{{"systemctl", "daemon-reload"}, /*is_quiet=*/true});
 }
 
-// With `auto`, a fresh machine joins the others if they run, and founds the cluster only if all are
-// fresh. A machine that has been a member of a changed cluster never founds one.
+// With `auto`, a fresh host joins the others if they run, and founds the cluster only if all are
+// fresh. A host that has been a member of a changed cluster never founds one.
 const char* cluster_state_for(const Site& site, const Member& own, const HostFacts& machine) {
   const std::string present =
       settings_in(machine.server_settings)["CONCLAVE_INITIAL_CLUSTER_STATE"];
@@ -147,7 +147,7 @@ Result<std::vector<Change>> plan_shared_files(const Bundle& bundle, const HostFa
   return changes;
 }
 
-// The settings come last, because they say that the store in the data directory is this member's.
+// Writes the settings last, because they mark the store in the data directory as this member's.
 Result<std::vector<Change>> plan_member(const Bundle& bundle, const HostFacts& machine,
                                         bool is_forced) {
   Result<std::vector<Change>> planned = plan_member_files(bundle, machine, is_forced);
@@ -245,7 +245,7 @@ void add_server_start(std::vector<Change>& changes, const HostFacts& machine, bo
   changes.emplace_back(
       RunProgram{{"sh", "-c", "systemctl reset-failed conclaved 2> /dev/null; true"},
                  /*is_quiet=*/true});
-  // A member is ready only with a majority.
+  // Use --no-block, because the server reports that it is ready only once it has a quorum.
   add_systemctl(changes, machine, {"start", "--no-block", "conclaved"});
 }
 
@@ -265,7 +265,7 @@ Result<std::vector<Change>> plan_member_files(const Bundle& bundle, const HostFa
                     "--shell=/bin/false", kServerUser}});
   }
   add_key_pair(*changes, bundle, machine, "member", kServerUser);
-  // An old bundle must not take back a revocation that a newer one has brought.
+  // Merge the lists, so that installing an old bundle does not undo a newer revocation.
   Result<tls::RevocationList> revocations = tls::RevocationList::decode(machine.revocations);
   if (!revocations)
     return refusal(machine.revocations_path().string() + ": " + revocations.error().message);

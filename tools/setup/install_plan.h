@@ -16,7 +16,7 @@ namespace conclave::setup {
 inline constexpr char kClientGroup[] = "conclave-clients";
 inline constexpr char kServerUser[] = "conclave";
 
-// The state of the machine, as `setup install` found it. A missing file is an empty string here.
+// The state of the host, as `setup install` found it. A missing file is an empty string here.
 struct HostFacts {
   enum class Store : std::uint8_t {
     none,
@@ -26,11 +26,11 @@ struct HostFacts {
     stopped,  // the store has files, and systemd is neither running nor starting its server
   };
 
-  // The directory that stands for the machine's root. If it is not "/", `setup` only writes files.
+  // The directory that stands for the host's root. If it is not "/", `setup` only writes files.
   std::filesystem::path root = "/";
   std::time_t now = 0;
   std::string host_name{};
-  bool has_member_address = false;  // true if the bundle's member address belongs to this machine
+  bool has_member_address = false;  // true if the bundle's member address belongs to this host
   bool member_has_ipv6 = false;
   bool has_systemctl = false;
   bool has_server_user = false;
@@ -62,18 +62,18 @@ struct HostFacts {
 };
 
 // Returns the changes that install `bundle`. It does no I/O. After an interruption, planning again
-// returns the remaining changes. Fails with `refused` if the bundle is for another machine or
+// returns the remaining changes. Fails with `refused` if the bundle is for another host or
 // cluster, or would displace existing data.
 Result<std::vector<Change>> plan_install(const Bundle& bundle, const HostFacts& machine,
                                          bool is_forced);
 
 // Plans the files and the Unix account for a member's bundle, but not the server's settings. It
-// ignores the state of the store. Refuses a bundle that is for another machine or cluster.
+// ignores the state of the store. Refuses a bundle that is for another host or cluster.
 Result<std::vector<Change>> plan_member_files(const Bundle& bundle, const HostFacts& machine,
                                               bool is_forced);
 // Returns the server settings that a member's bundle changes.
 Settings member_settings(const Bundle& bundle, const HostFacts& machine);
-// Adds a call of `systemctl` with `words`, unless the machine has no systemd.
+// Adds a call of `systemctl` with `words`, unless the host has no systemd.
 void add_systemctl(std::vector<Change>& changes, const HostFacts& machine,
                    std::vector<std::string> words);
 // Adds changes that enable and start the server, unless it is already enabled and running.

@@ -59,7 +59,7 @@ Result<Issuer> Issuer::open(const IssuingOptions& options) {
   issuer.is_only_if_needed = options.is_only_if_needed;
   issuer.days_ = options.days;
   issuer.given_ = options.connection;
-  // Configuration management runs the steps for many machines at once.
+  // Lock the directory, because configuration management may run `setup` for many hosts at once.
   issuer.lock_ = UniqueFd(::open(issuer.directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (issuer.lock_) ::flock(issuer.lock_.get(), LOCK_EX);
   if (Result<void> read = issuer.read_files(); !read) return read.error();
@@ -174,7 +174,7 @@ Result<void> Issuer::ensure_authority(bool is_new) {
   if (!certificate) return refusal(directory.string() + ": " + certificate.error().message);
   authority.certificate = *certificate;
   site.has_own_authority = true;
-  // The site comes first, because a ca.pem without it would count as the user's.
+  // Write the site first. After a crash, a ca.pem without it would look like the user's own CA.
   if (!site.members.empty()) changes.emplace_back(WriteFile{directory / kSiteFile, site.encode()});
   changes.emplace_back(WriteFile{directory / "ca.pem", *certificate});
   return write(changes);
@@ -230,7 +230,7 @@ bool Issuer::is_usable(const KeyPair& pair, const std::string& name,
 bool Issuer::may_keep(const KeyPair& pair, const std::string& name,
                       const std::vector<std::string>& hosts) const {
   if (!is_only_if_needed || !is_usable(pair, name, hosts)) return false;
-  // While the CA is being replaced, ca.pem also has the former one, whose certificates must go.
+  // During a CA rotation, ca.pem also has the old CA, so check against the signing CA only.
   const Result<std::string> signer = signing_certificate(authority);
   return signer && is_issued_by(*signer, pair, name, "") &&
          !tls::validity_of_chain(pair.certificate).expires_soon(std::time(nullptr));
@@ -241,7 +241,7 @@ Result<KeyPair> Issuer::certify(const std::string& machine, const std::string& n
   Result<KeyPair> pair = issue(authority, name, hosts, days_, revocations);
   if (!pair) return unusable_authority(pair.error());
   remember(machine, pair->certificate);
-  // This includes a certificate of release 0.5, whose only copy is about to be overwritten.
+  // Record all of the host's certificates. Release 0.5 kept only a copy that we will overwrite.
   std::vector<Change> changes;
   for (const IssuedCertificate& one : record) {
     if (one.machine != machine) continue;
@@ -274,7 +274,7 @@ Result<void> Issuer::write_administrator(const Site& reached_at) {
 Result<void> Issuer::write_bundle(Bundle::Kind kind, const std::string& name,
                                   std::vector<Right> rights, bool needs_new_key,
                                   const std::optional<std::string>& key_namespace) {
-  // The same rights must give the same file, in whatever order they were granted.
+  // The same permissions must give the same file, in whatever order they were granted.
   std::ranges::sort(rights, {}, [](const Right& one) { return std::tie(one.key, one.range_end); });
   Bundle bundle{.kind = kind,
                 .name = name,
@@ -290,7 +290,7 @@ Result<void> Issuer::write_bundle(Bundle::Kind kind, const std::string& name,
       keeps_key ? former->own : certify(name, bundle.common_name(), hosts_of(bundle));
   if (!pair) return pair.error();
   bundle.own = *pair;
-  // Only a new client gets today's default. A machine that is in use may rely on its proxy.
+  // Enable auto-sync only for a new client, because an existing host may have to use a proxy.
   bundle.learns_members = former ? former->learns_members : kind == Bundle::Kind::client;
   return write({WriteFile{bundle_path(kind, name), bundle.encode(), kPrivate}});
 }
@@ -405,7 +405,7 @@ Result<void> Issuer::share_revocations(Client& client) {
   const Result<std::vector<std::string>> missing = learn_revocations(client);
   if (!missing) return missing.error();
   if (missing->empty()) return {};
-  // An entry that was made without a connection has not been checked yet.
+  // An entry that was added offline has not been checked against the running members yet.
   const Result<std::vector<MemberResponse>> responses = ask_members(client, site);
   if (!responses) return responses.error();
   for (const std::string& entry : *missing) {
@@ -433,7 +433,7 @@ Result<void> Issuer::share_revocations(Client& client) {
                .append(" is withdrawn, and its certificates stay valid until you repeat conclave "
                        "setup revoke NAME: ")
                .append(objection));
-    // In a bundle, the entry would be enforced without any check.
+    // Remove the entry from the bundles too, because a member would enforce it without any check.
     if (Result<void> done = withdraw_revocations({entry}); !done) return done;
   }
   return {};

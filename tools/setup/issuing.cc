@@ -41,7 +41,7 @@ Result<void> ensure_authentication(Issuer& issuer, Client& client, const Issuing
   return *is_on ? Result<void>() : refusal("the cluster has not turned authentication on");
 }
 
-// Returns all rights that the machine's role has afterwards.
+// Returns all permissions that the host's role has afterwards.
 Result<std::vector<Right>> give_permissions(Issuer& issuer, Client& client, const std::string& name,
                                             const std::optional<std::vector<std::string>>& roles,
                                             const std::vector<Right>& wanted) {
@@ -68,7 +68,7 @@ Result<std::vector<Right>> give_permissions(Issuer& issuer, Client& client, cons
 Result<void> settle_members(Issuer& issuer, const std::vector<Member>& named, bool is_for_restore) {
   Result<Client> client = issuer.connect_if_running();
   if (client) {
-    // New certificates may be the cure, so a failure here must not keep them back.
+    // Only warn on failure, because the new certificates may be what fixes the cluster.
     if (Result<void> done = issuer.reconcile(*client); !done)
       remark("warning: " + done.error().message);
   } else if (is_for_restore) {
@@ -96,8 +96,8 @@ Result<void> settle_members(Issuer& issuer, const std::vector<Member>& named, bo
                 issuer.directory.string(), first_cure));
 }
 
-// The members get ca.pem itself, so it must hold nothing but certificates. The user's own text may
-// have the only copy of a key, and is kept.
+// Strips everything but certificates from ca.pem, because the members get that file. The original
+// is saved, as it may hold the only copy of a key.
 Result<void> make_authority_file_public(Issuer& issuer) {
   const std::string& text = issuer.authority.certificate;
   if (text == certificates_of(text)) return {};
@@ -138,7 +138,7 @@ Result<void> admit_client(Issuer& issuer, Client& client, const IssuingOptions& 
     return invalid(name + " is new, so say what it will run, such as --for 'lock deploy'");
   if (roles && std::ranges::count(*roles, kAdministratorName) > 0)
     return refusal("the user " + name + " is an administrator; choose another name");
-  // On etcd, only the lack of a user keeps a revoked key from working.
+  // On etcd, adding the user again would make its revoked keys work, unless the CRL is installed.
   const bool must_hold = !roles && !options.is_crl_installed;
   if (Result<void> good = check_revocation_holds(issuer, client, name, must_hold); !good)
     return good;
@@ -220,14 +220,14 @@ Result<void> set_up_cluster(const IssuingOptions& options, const std::vector<std
 
 Result<void> set_up_certificate(const IssuingOptions& options,
                                 const std::vector<std::string>& hosts) {
-  // The administrator reaches such members through a forwarded port.
+  // The administrator reaches members in containers through a forwarded local port.
   const Member forwarded{"forwarded", "127.0.0.1"};
   std::vector<std::string> names;
   for (const std::string& host : hosts) {
     const std::string wildcard = host.starts_with("*.") ? "*." : "";
     const std::string rest = host.substr(wildcard.size());
     const Result<Member> parsed = Member::parse("member=" + rest);
-    // Clients do not match a wildcard that only one label follows.
+    // TLS clients reject a wildcard before a single label, such as *.com.
     const bool is_domain = rest.contains('.') && !is_bindable_host(rest);
     if (!parsed || parsed->host != lower_cased(rest) || (!wildcard.empty() && !is_domain)) {
       return invalid("\"" + printable(host) +
@@ -316,9 +316,9 @@ Result<void> renew_certificates(IssuingOptions options) {
     const Bundle former = issuer->read_bundle(kind, name).value_or(Bundle());
     // If the directory records no cluster, only the bundle knows the endpoints.
     if (!has_site) issuer->site = former.site;
-    // A new certificate would escape the revocation.
+    // Skip revoked hosts, because the revocation would not cover a new certificate.
     if (!done || is_revoked(*issuer, text) || issuer->site.members.empty()) continue;
-    // If the bundle was deleted after its installation, a needless one would hide the real end.
+    // Recreate a deleted bundle only when due. A new one would hide the installed one's expiry.
     const tls::Validity validity = tls::validity_of_chain(text);
     const bool is_due = validity.expires_soon(std::time(nullptr)) || validity.not_before < ca_start;
     if (former.name.empty() && !is_due) continue;

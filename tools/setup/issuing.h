@@ -10,7 +10,7 @@
 #include "conclave/setup/rights.h"
 #include "conclave/tls/validity.h"
 
-// These subcommands of `conclave setup` run on the machine with the CA's key. All are idempotent.
+// These subcommands of `conclave setup` run on the host with the CA's key. All are idempotent.
 namespace conclave::setup {
 
 struct IssuingOptions {
@@ -45,15 +45,15 @@ Result<void> set_up_clients(const IssuingOptions& options, const std::vector<std
 Result<void> set_up_administrator(const IssuingOptions& options);
 
 struct ListedCertificate {
-  std::string name{};  // a machine, or a file in the directory
+  std::string name{};  // a host, or a file in the directory
   std::string kind{};
   tls::Validity validity{};
   bool is_revoked = false;
 };
 // Returns the latest certificate of each owner. Only the directory is read.
 Result<std::vector<ListedCertificate>> list_certificates(const std::filesystem::path& directory);
-// Renews the certificates that are due and not revoked, and gives all bundles the present members.
-// It needs no running cluster, because expired certificates may have stopped that.
+// Renews the certificates that are due and not revoked, and updates the members in all bundles. It
+// needs no running cluster, because expired certificates may have stopped the cluster.
 Result<void> renew_certificates(IssuingOptions options);
 
 }  // namespace conclave::setup

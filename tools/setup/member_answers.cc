@@ -51,7 +51,7 @@ Result<std::vector<MemberResponse>> ask_members(Client& client, const Site& site
   if (!listed) return listed.error();
   std::map<std::string, std::optional<etcdserverpb::StatusResponse>> statuses;
   std::vector<MemberResponse> responses;
-  // Connecting takes most of a report's time, so a longer dial timeout gives a member more time.
+  // Use the dial timeout for the whole request, because connecting takes most of the time.
   const auto timeout = std::max(ClientOptions().dial_timeout, client.options().dial_timeout);
   for (const ListedMember& member : *listed) {
     if (!except.empty() && member.name == except) continue;

@@ -29,7 +29,7 @@ Result<std::vector<ListedMember>> list_members(Client& client);
 Result<std::vector<MemberResponse>> ask_members(Client& client, const Site& site,
                                                 const std::string& except = "");
 
-// Returns a message if the revocation `entry` covers the certificate of a member in `answers`, or
+// Returns a message if the revocation `entry` covers the certificate of a member in `responses`, or
 // else "". `setup` has to check this, because each member can check only its own certificate.
 std::string objection_to(const std::string& entry, const std::vector<MemberResponse>& responses);
 

@@ -32,7 +32,7 @@ Result<typename Call::Response> change_members(Client& client,
   }
 }
 
-// Waiting does not help if the cluster is unhealthy because a member besides `changed` is dead.
+// If the cluster is unhealthy because another member is down, returns an error that names it.
 Error naming_dead_member(Error error, const Site& site, const Member& changed, const char* cure) {
   if (error.reason != ErrorReason::cluster_unhealthy) return error;
   for (const Member& one : site.members) {
@@ -120,8 +120,8 @@ Result<void> set_up_member(const IssuingOptions& options, const std::string& for
   }
   issuer->site = plan->site;
   if (done && plan->adds) done = add_to_cluster(*issuer, *client, *successor);
-  // A successor never inherits a key. Its bundle comes before the site, which marks the step as
-  // finished.
+  // A new member always gets a new key. Write its bundle before the site file, because the site
+  // file marks the change as finished.
   const bool is_new = plan->adds || before.replaced_names != plan->site.replaced_names;
   if (done) done = issuer->write_bundle(Bundle::Kind::member, successor->name, {}, is_new);
   if (done) done = issuer->write_site();

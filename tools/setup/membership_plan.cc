@@ -20,7 +20,7 @@ bool was_member(const Site& site, const std::string& name) {
   return std::ranges::count(site.former_members, name, &Member::name) > 0;
 }
 
-// Nothing if no bundle can describe this member.
+// Converts an entry of the cluster's member list. Returns nullopt if its URLs do not fit a Member.
 std::optional<Member> member_for(const ListedMember& listed, const Site& site) {
   for (Member known : site.members) {
     if (!has_peer_url_of(listed, known)) continue;
@@ -107,8 +107,8 @@ MembershipPlan plan_adoption(const Site& site, const std::vector<ListedMember>& 
 }
 
 Result<void> check_request(const Site& site, const MemberRequest& request) {
-  // On etcd, a second member takes the majority away until it runs. That is the
-  // lesser evil only for a cluster that has lost its other members.
+  // Refuse to grow a cluster that has always had one member. On etcd, adding a second member loses
+  // the quorum until it runs, which is worth it only if the other members were lost.
   if (site.members.size() > 1 || was_member(site, request.former_name) ||
       (request.former_name.empty() && !site.former_members.empty()))
     return {};

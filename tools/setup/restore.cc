@@ -53,8 +53,8 @@ bool is_in_use(const RestoreTarget& target) {
   return !lock && lock.error().code == Errc::unavailable;
 }
 
-// Settings and snapshots may be out of date, so this asks the data. The members that run are asked
-// too, because this member's store may be in use, behind, damaged or gone.
+// Reads the former members from the local store, as settings and snapshots may be outdated. Also
+// asks the running members, because the local store may be in use, behind, damaged or gone.
 RestoreFacts::Names former_peer_urls(const HostFacts& former, const tls::Files& files) {
   RestoreFacts::Names urls;
   const auto add = [&urls](const replica::Membership& members) {
@@ -125,7 +125,7 @@ Result<void> offer_id(const RestoreOptions& options, const RestoreTarget& target
   return with_nothing_changed(refusal("--id is missing"));
 }
 
-// The former server still runs, so a full disk or a file that has changed does it no harm.
+// Unpacks the snapshot while the old server still runs, so that a failure here causes no outage.
 Result<void> unpack(const RestoreOptions& options, const RestoreTarget& target,
                     const RestoreFacts& facts) {
   const std::filesystem::path data = target.machine.data_directory();
@@ -157,7 +157,7 @@ Result<void> replace_data(const RestoreOptions& options, const RestoreTarget& ta
   return carry_out(plan_exchange(options.id, target, facts), false, data);
 }
 
-// The first URL of a setting, as this machine can reach it.
+// The first URL of a setting, as this host can reach it.
 std::optional<Url> local_url(const std::string& setting) {
   const Result<std::vector<Url>> urls = parse_urls(setting);
   if (!urls || urls->empty()) return std::nullopt;

@@ -77,13 +77,13 @@ std::string folder_for_former_data(const RestoreFacts& facts) {
   return kFormerDataPrefix + std::to_string(has_room ? last : last + 1);
 }
 
-// When the fences of this member were last set to the clock; 0: never.
+// Returns when this member's revision was last bumped to the current time, or 0 if never.
 std::time_t last_bump_time(const RestoreFacts& facts) {
   return std::max({time_of_restore(facts.marked_id).value_or(0),
                    time_of_restore(facts.recorded_id).value_or(0), facts.forced_at});
 }
 
-// An id must be used for one restore only, because a second one would give the same fences again.
+// Rejects a reused id, because a second restore with it would repeat the same fencing tokens.
 Result<void> check_unused(const std::string& id, std::time_t time, const RestoreTarget& target,
                           const RestoreFacts& facts) {
   // No server has run on the data of an unfinished restore.
@@ -105,7 +105,7 @@ Result<void> check_unused(const std::string& id, std::time_t time, const Restore
 std::vector<std::string> risks_of(std::time_t time, const RestoreTarget& target,
                                   const RestoreFacts& facts) {
   std::vector<std::string> risks;
-  // The settings of a member learn of a change of the members only from a renewed bundle.
+  // Without a renewed bundle, the member list in the settings may be outdated.
   const bool may_be_outdated = !target.has_bundle && !target.member.initial_cluster.empty();
   if (!facts.running_outsiders.empty()) {
     risks.push_back("members that this restore leaves out still run at " +
@@ -181,7 +181,7 @@ Result<RestoreTarget> restore_target(const Bundle* bundle, const HostFacts& mach
   if (!machine.is_live() && !is_below(target.unpacked(), machine.root))
     return refusal("the data directory " + target.machine.data_directory().string() +
                    " is outside --root");
-  // A flag left from an attempt to go on alone would make each member a cluster of its own.
+  // Clear any leftover --force-new-cluster, which would make each member a cluster of its own.
   Settings changed{{"CONCLAVE_FORCE_NEW_CLUSTER", ""}, {"ETCD_FORCE_NEW_CLUSTER", ""}};
   // If the restored data are lost later, the members must not found an empty cluster by themselves.
   if (!target.member.initial_cluster.empty())
@@ -205,13 +205,13 @@ std::vector<Url> left_out_members(const RestoreTarget& target, const HostFacts& 
   urls.insert(facts.snapshot.peer_urls.begin(), facts.snapshot.peer_urls.end());
   urls.insert(facts.former_peer_urls.begin(), facts.former_peer_urls.end());
   if (const Result<server::NodeOptions> before = configured_member(former)) {
-    // The restore stops this machine's own server.
+    // The restore stops this host's own server.
     for (const std::string& own : before->peer_urls) urls.erase(own);
   }
   for (const std::string& url : configured_peer_urls(target.machine)) urls.erase(url);
   std::vector<Url> left_out;
   for (const std::string& text : urls) {
-    // Every standalone server has this peer URL, so it says nothing about the machine.
+    // Every standalone server has this peer URL, so it says nothing about the host.
     if (text == "http://localhost:2380") continue;
     if (const Result<Url> url = parse_url(text)) left_out.push_back(*url);
   }
@@ -242,7 +242,7 @@ std::vector<Change> plan_exchange(const std::string& id, const RestoreTarget& ta
   const std::filesystem::path data = machine.data_directory();
   const std::filesystem::path former = data / folder_for_former_data(facts);
   std::vector<Change> changes;
-  // This comes first, or a server that starts in between would blame the permissions of its log.
+  // Run chown first, or a server that starts meanwhile would report a misleading permission error.
   if (machine.is_live()) {
     RunProgram chown{{"chown", "-RHh", std::string(kServerUser) + ":", data}};
     if (!target.member.wal_dir.empty()) chown.words.push_back(target.member.wal_dir);
@@ -289,7 +289,7 @@ Result<RestorePlan> plan_restore(const std::string& id, const RestoreTarget& tar
   // All risks are named at once, since --force accepts all of them.
   if (!plan.warnings.empty() && !is_forced)
     return refusal(joined(plan.warnings, "; also, ") + ". To go on regardless, add --force");
-  // A member that does not answer is usually lost, and data are often damaged. So this only warns.
+  // Only warn here, because a silent member is usually lost, and the old data is often damaged.
   if (const auto& urls = facts.former_peer_urls; urls.empty()
                                                      ? !target.member.initial_cluster.empty()
                                                      : urls != configured_peer_urls(machine)) {

@@ -25,7 +25,7 @@ namespace conclave::setup {
 
 // The member as it will be after the restore.
 struct RestoreTarget {
-  HostFacts machine{};          // the machine's state, with the new server settings applied
+  HostFacts machine{};          // the host's state, with the new server settings applied
   std::vector<Change> files{};  // the changes that install the bundle's files
   server::NodeOptions member{};
   bool has_bundle = false;
@@ -38,12 +38,12 @@ struct RestoreTarget {
   std::string members() const;
 };
 
-// Describes the restored member from `bundle`, or from the machine's settings if `bundle` is null.
+// Describes the restored member from `bundle`, or from the host's settings if `bundle` is null.
 // Fails with `refused` if the bundle or the settings cannot be used.
 Result<RestoreTarget> restore_target(const Bundle* bundle, const HostFacts& machine,
                                      bool is_forced);
 
-// Returns the peer URLs in the machine's settings, including the machine's own.
+// Returns the peer URLs in the host's settings, including the host's own.
 std::set<std::string> configured_peer_urls(const HostFacts& machine);
 
 // Returns a restore's id: `time`, from which the new revision numbers are derived, and a checksum

@@ -50,7 +50,7 @@ std::jthread follow_revocations(Client& client, const tls::Files& files, const s
       has_response |= status || is_refusal(status.error());
       has_report |= report && !report->is_proxy;
     };
-    // A member that is cut off still answers, but may lack an entry.
+    // Ask every endpoint, because a partitioned member still responds but may lack a revocation.
     for (const std::string& endpoint : client.options().endpoints)
       take(client::call_at<api::StatusCall>(client, endpoint, {}, options));
     // Only an ordinary call checks that a learned address still belongs to this cluster.
@@ -58,7 +58,7 @@ std::jthread follow_revocations(Client& client, const tls::Files& files, const s
       take(client::call<api::StatusCall>(client, {}, options));
     if (!has_response) warn("cannot learn of revoked certificates while no member answers");
     if (has_file || has_report) is_known = true;
-    // etcd writes each listing into its log, so this asks seldom, and more so after a refusal.
+    // etcd logs each role listing, so list rarely, and even more rarely after a denial.
     if (has_response && !has_report && --rounds_to_wait < 0) {
       const auto roles = client::call<api::RoleListCall>(client, {}, {.stop = end});
       if (roles) gate.enforce(tls::RevocationList({roles->roles().begin(), roles->roles().end()}));

@@ -8,9 +8,8 @@
 namespace conclave::setup {
 namespace {
 
-// The successor's certificate begins at the cutoff, and must be valid on a machine whose clock is a
-// little behind. `setup` dates its certificates back by an hour, so this margin spares none of
-// them.
+// The cutoff lies this far in the past, so that a replacement certificate is valid on a host whose
+// clock is behind. `setup` backdates its certificates by an hour, so they are all still revoked.
 constexpr std::time_t kCutoffMargin_s = std::time_t{5} * 60;
 
 std::string shared_address_warning(const std::string& sharer, const std::string& host,

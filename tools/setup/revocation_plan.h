@@ -30,9 +30,9 @@ struct RevocationPlan {
   std::vector<std::string> remarks{};
 };
 
-// Returns the revocations that cover all certificates of a machine. Certificates in `record` are
+// Returns the revocations that cover all certificates of a host. Certificates in `record` are
 // revoked by serial number, and revocations by name and by host catch any unrecorded certificates.
-// Nothing is added if the machine has received no certificate since its last revocation. Fails with
+// Nothing is added if the host has received no certificate since its last revocation. Fails with
 // `refused` if a certificate cannot be revoked.
 Result<RevocationPlan> plan_revocation(const RevocationRequest& request, const Site& site,
                                        const std::vector<IssuedCertificate>& record,

@@ -36,8 +36,8 @@ Result<void> write_crl(Issuer& issuer) {
   return issuer.write({WriteFile{issuer.directory / kCrlFile, *list}});
 }
 
-// For a cluster that the flags name. Under Kubernetes, the workstation reaches only one member,
-// through a forwarded port. Nothing if no member confirms, or if one that answers has a fault.
+// Returns an error if some members confirm and the rest are unreachable. That is normal under
+// Kubernetes, where a forwarded port reaches only one member. Otherwise returns nullopt.
 std::optional<Error> partial_confirmation(const std::vector<MemberResponse>& responses,
                                           const tls::RevocationList& revocations) {
   std::vector<std::string> confirming;
@@ -59,7 +59,7 @@ Result<void> verify_members(Issuer& issuer, Client& client, const std::string& e
   if (issuer.withdrawn_count > 0)
     return refusal("a revocation was withdrawn; the warning above says why");
   if (issuer.is_dry_run || issuer.revocations.entries().empty()) return issuer.finish({}, "");
-  // The list has to be there before a site goes back to a server that needs it.
+  // Always write the CRL, so that it exists if the site later goes back to etcd, which needs it.
   Result<void> listed = write_crl(issuer);
   const auto is_behind = [&](const MemberResponse& one) {
     return one.is_behind(issuer.revocations);
@@ -122,8 +122,8 @@ Result<void> take_permissions(Issuer& issuer, Client& client, const std::string&
   return done ? Result<void>() : done.error();
 }
 
-// The hosts at which this machine is or was a member. The listed member's host is left out, unless
-// a former member of the name has had it too.
+// Returns the addresses at which `name` has been a member. `listed_host`, the current member's
+// address, is included only if a former member with this name had it too.
 std::vector<std::string> former_hosts(const Issuer& issuer, const std::string& name,
                                       const std::string& listed_host) {
   std::set<std::string> hosts;
@@ -137,9 +137,9 @@ std::vector<std::string> former_hosts(const Issuer& issuer, const std::string& n
   return {hosts.begin(), hosts.end()};
 }
 
-// Takes out of `record` the certificate with which the listed member runs, and that of its latest
-// bundle, which it may not have installed yet. If the member has not said which one it runs with,
-// all those for its host are taken out, unless a former member has had that host.
+// Removes the current member's certificates from `record`, so that they stay valid: the one in use,
+// and the one in its latest bundle. If the member has not reported its certificate, all
+// certificates for its address are removed, unless a former member had that address.
 void spare_member(std::vector<IssuedCertificate>& record, const Issuer& issuer,
                   const Member& member, bool is_host_reused,
                   const std::vector<MemberResponse>& responses) {
@@ -183,7 +183,7 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
   if (!address.empty() && address != listed_host && !has_host(address)) {
     const std::string doubt =
         formatted("the CA's directory knows no certificate of {} for {}", name, address);
-    // A renewal of the members' certificates hides that release 0.5 has used the directory.
+    // Release 0.5 did not record certificates, and after a renewal has_record_gaps cannot tell.
     const auto is_renewed = [&](const Member& member) {
       return std::ranges::count_if(issuer.record, [&](const IssuedCertificate& one) {
                return one.machine == member.name &&
@@ -230,8 +230,8 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
   if (spares) spare_member(record, issuer, *listed, has_host(listed_host), *responses);
   const bool is_known = request.has_user || !request.hosts.empty() || name == kAdministratorName ||
                         std::ranges::count(record, name, &IssuedCertificate::machine) > 0;
-  // A restore on new machines leaves the list of members as it is, so only the certificates show
-  // that another machine has had this name and address.
+  // A restore on new hosts leaves the list of members as it is, so only the certificates show
+  // that another host has had this name and address.
   const bool has_earlier_key = std::ranges::any_of(record, [&](const IssuedCertificate& one) {
     return one.machine == name && !one.facts.hosts.empty() &&
            issuer.revocations.covering(one.facts).empty();
@@ -281,7 +281,7 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
 }
 
 // The workstation's own certificate is among the administrator's, and connect() renews it. If this
-// machine's clock is far ahead, the members find the new certificate not yet valid. The revocation
+// host's clock is far ahead, the members find the new certificate not yet valid. The revocation
 // is then taken back, so that the administrator is not locked out.
 Result<Client> reconnect_as_administrator(Issuer& issuer, const tls::RevocationList& earlier) {
   Result<Client> client = issuer.connect();
@@ -359,8 +359,8 @@ Result<void> revoke_host(const IssuingOptions& options, const std::string& machi
                  formatted("the revocation is only in {} so far, so repeat this command: {}",
                            issuer->directory.string(), client.error().message)};
   }
-  // With --if-needed, the rights may be a successor's, and then stay. Otherwise they go, even if
-  // the cluster does not take the revocation.
+  // Keep the permissions if a newer certificate uses them, as with --if-needed. Otherwise remove
+  // them, even if the cluster rejects the revocation.
   const bool keeps_permissions = has_unrevoked_login(name, issuer->record, issuer->revocations);
   const bool has_successor = has_unrevoked_certificate(name, issuer->record, issuer->revocations);
   Result<void> shared = issuer->share_revocations(*client);

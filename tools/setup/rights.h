@@ -25,14 +25,14 @@ struct Right {
   friend bool operator==(const Right&, const Right&) = default;
 };
 
-// Merges `more` into `rights`, and returns the combined right for its key range. A role has only
-// one permission per range, so a new grant must include the earlier grant.
+// Merges `more` into `permissions`, and returns the combined permission for its key range. A role
+// has only one permission per range, so a new grant must include the earlier grant.
 Right add_permission(std::vector<Right>& permissions, const Right& more);
 
 // The following functions block, are idempotent, and return any error from the store.
 
 Result<std::vector<Right>> rights_of(Client& client, const std::string& role);
-// Adds `rights` to the role without removing any. Returns all rights that the role then has.
+// Adds `permissions` to the role without removing any. Returns all that the role then has.
 Result<std::vector<Right>> grant_permissions(Client& client, const std::string& role,
                                              const std::vector<Right>& permissions);
 // Creates the user and the role if they are missing, and grants the role. No password is set.

@@ -10,7 +10,7 @@ namespace {
 
 using client::setting_of;
 
-// Takes one line off the text, or all lines of a value that has several.
+// Removes and returns the first setting in `text`, which may span several lines.
 std::string_view take_setting(std::string_view& text) {
   std::size_t end = text.find('\n');
   const bool is_setting = !setting_of(text.substr(0, end)).first.empty();

@@ -39,7 +39,7 @@ int change(const Arguments& arguments, const typename Call::Request& request,
                         });
 }
 
-// A request whose only field is the operand.
+// Builds a request whose user or role name is the first operand.
 template <class Request>
 Request named(const Arguments& arguments) {
   Request request;
@@ -51,10 +51,9 @@ Request named(const Arguments& arguments) {
   return request;
 }
 
-// The command line of `user add` or `user passwd`.
 struct PasswordFlags {
   std::string user{};
-  std::optional<std::string> password{};  // none: it has to be read
+  std::optional<std::string> password{};  // nullopt if the password still has to be read
   bool is_interactive = true;
   bool has_no_password = false;
 };
@@ -82,7 +81,7 @@ Result<std::string> read_new_password(const std::string& user, bool is_interacti
     Result<std::string> first = read_limited(std::cin, '\n');
     if (!first) return first;
     std::string& line = *first;
-    // In UTF-16 the byte of a line's end may be half of a letter.
+    // In UTF-16, the byte \n may be half of a character, so read all of the input.
     if (line.ends_with('\n') && (line.starts_with("\xff\xfe") || line.starts_with("\xfe\xff"))) {
       const Result<std::string> rest = all_of_standard_input();
       if (!rest) return rest.error();
@@ -190,7 +189,7 @@ int run_user_get(const Arguments& arguments) {
   if (!client) return fail(client.error());
   const auto user = call<api::UserGetCall>(*client, request);
   if (!user) return fail(user.error());
-  // In the simple format, the roles' own texts take the place of their list.
+  // With --detail, the simple format prints a paragraph for each role instead of the role list.
   const bool has_paragraphs = in_detail && options->format == Format::simple;
   int status = print(has_paragraphs ? "User: " + request.name() + "\n"
                                     : formatted(*options, *user, request.name()));
@@ -277,7 +276,7 @@ int run_role_revoke_permission(const Arguments& arguments) {
   return change<api::RoleRevokePermissionCall>(arguments, *request, revoked_text(*request));
 }
 
-// As etcdctl does, first makes the role root and gives it to the user root, if they lack it.
+// Like etcdctl, creates the role root and grants it to the user root if that is still needed.
 int run_auth_enable(const Arguments& arguments) {
   auto client = connect(arguments);
   if (!client) return fail(client.error());
@@ -285,7 +284,7 @@ int run_auth_enable(const Arguments& arguments) {
   if (!enabled && enabled.error().reason == ErrorReason::root_role_missing) {
     AuthRoleAddRequest role;
     role.set_name("root");
-    static_cast<void>(call<api::RoleAddCall>(*client, role));  // it may exist
+    static_cast<void>(call<api::RoleAddCall>(*client, role));  // the role may already exist
     AuthUserGrantRoleRequest grant;
     grant.set_user("root");
     grant.set_role("root");

@@ -8,15 +8,15 @@
 
 namespace conclave::cli {
 
-// Make the requests of the role commands from their command lines. Errors are invalid_argument and
-// say what was expected.
+// These functions build the requests of the role commands from their command lines. Errors are
+// invalid_argument, and say what was expected.
 
 Result<etcdserverpb::AuthRoleGrantPermissionRequest> grant_permission_request(
     const Arguments& arguments);
 Result<etcdserverpb::AuthRoleRevokePermissionRequest> revoke_permission_request(
     const Arguments& arguments);
 
-// "ann:secret" as name and password; without a colon there is no password.
+// split_name() splits "ann:secret" at the colon. Without a colon, there is no password.
 struct NamedPassword {
   std::string name;
   std::optional<std::string> password;

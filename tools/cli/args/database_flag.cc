@@ -25,8 +25,8 @@ struct Database {
 };
 constexpr Database kDatabases[] = {{"postgresql", 5432, 7400}, {"redis", 6379, 7401}};
 
-// A server on another port may share its machine with a second one. Its own port number is free for
-// UDP, and is no other server's.
+// Returns the failsafe's UDP address. A database on an unusual port may share its host with a
+// second server, so the failsafe then uses the database's own port number, which is unique.
 Result<std::string> failsafe_address(const Database& database, const std::string& value) {
   // `elect` completes an address that has only a port.
   const std::string stand_in = value.starts_with(':') ? "host" : "";
@@ -38,9 +38,9 @@ Result<std::string> failsafe_address(const Database& database, const std::string
   return url->address().substr(stand_in.size());
 }
 
-// The user's folders follow the shipped one, as a virtual address must. But a folder that reports a
-// position, promotes and demotes is the user's own version of the database's hooks. Any other with
-// a position replaces the shipped folder only when the folders are read, and so with a warning.
+// Returns the shipped hook folder and then the user's, because a virtual IP must come second. A
+// user's folder with all three hooks below replaces the shipped folder. A folder that has
+// priority-from but not all three replaces it only later, when the hooks are read, with a warning.
 std::string hook_folders(const Database& database, const std::vector<std::string>& given) {
   std::error_code error;
   const bool has_own_version = std::ranges::any_of(given, [&error](const std::string& folder) {
@@ -78,7 +78,7 @@ Result<std::map<std::string_view, std::string>> flags_of_database(const Argument
     if (arguments.has(flag)) values.erase(flag.name);
   }
   values["hooks"] = hook_folders(*database, arguments.get(RepeatedFlag("hooks", ValueKind::path)));
-  // The line in `setup client --for` needs no VALUE.
+  // VALUE may be missing, because `setup client --for` accepts command lines without it.
   if (arguments.operands.size() > 1 && !arguments.has(TextFlag("failsafe", ValueKind::word))) {
     const Result<std::string> address = failsafe_address(*database, arguments.operands[1]);
     if (!address) return address.error();
@@ -90,12 +90,12 @@ Result<std::map<std::string_view, std::string>> flags_of_database(const Argument
 fs::path shipped_hooks(const fs::path& program, std::string_view database) {
   struct stat of_program {};
   if (::stat(program.c_str(), &of_program) == 0) {
-    // The first place is that of the tarball, the wheel and the build tree.
+    // The tarball, the wheel and the build tree have "hooks" beside the program.
     for (const char* place : {"hooks", CONCLAVE_INSTALLED_HOOKS}) {
       const fs::path hooks = (program.parent_path() / place).lexically_normal();
       struct stat found {};
       if (::lstat(hooks.c_str(), &found) != 0) continue;
-      // Beside a program in /tmp, anybody can make a folder, and root would run its files.
+      // Check the owner: beside a program in /tmp, any user could create hooks for root to run.
       const bool is_trusted =
           found.st_uid == 0 || found.st_uid == of_program.st_uid || found.st_uid == ::geteuid();
       std::error_code error;

@@ -215,7 +215,7 @@ std::string short_help_text(std::span<const Verb> verbs, std::string_view comman
     return outline ? main_group_help(verbs, *outline, true) : help_text(verbs, command);
   if (outline == nullptr) return help_text(*verb);
   std::vector<Flag> flags = rows_named(verb->flags, outline->common);
-  // What follows a semicolon is a detail.
+  // The short help omits the details, which follow the first semicolon.
   for (Flag& flag : flags) flag.help = flag.help.substr(0, flag.help.find(';'));
   return formatted("{}\nExamples:\n{}\nMain flags (--help explains all):\n{}", heading_of(*verb),
                    first_examples(*verb, 2), flag_lines(flags));

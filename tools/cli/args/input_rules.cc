@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::string_view kControl = "contain control characters";
 
-// What is wrong with a name, to follow "must not": "end with a blank". Empty: nothing is.
+// Returns a phrase that completes "must not", such as "end with a blank", or "" for a valid name.
 std::string flaw_of_name(std::string_view text) {
   if (std::ranges::any_of(text, is_ascii_control)) return std::string(kControl);
   for (const InvisibleCharacter& each : kInvisibleCharacters) {
@@ -34,7 +34,7 @@ std::string flaw_of_prefix(std::string_view text) {
   return text.starts_with(kByteOrderMark) ? "begin with a byte order mark" : "";
 }
 
-// Anything else stays, for the verb to refuse.
+// Converts a duration such as "2m" to whole seconds. Other text is left for the verb to reject.
 std::string in_seconds(std::string_view text) {
   const auto time = parse_duration(text);
   if (parse_number(text) || !time || time->count() % 1000 != 0) return std::string(text);
@@ -45,7 +45,7 @@ std::string in_seconds(std::string_view text) {
 // the next one, or if it is written as "\,". Commas after the end of a value mean nothing.
 std::string as_named_values(std::string_view text) {
   std::string pairs;
-  std::string gap;  // the commas and blanks since the last piece
+  std::string gap;  // the commas and blanks since the last chunk
   for (const std::string_view chunk : split_at(text, ',')) {
     if (gap == "," && pairs.ends_with('\\')) {
       pairs.back() = ',';
@@ -103,7 +103,7 @@ Result<std::string> warning_about(ValueKind kind, std::string_view text,
     case ValueKind::named_value:
       return warning_about(ValueKind::name, trimmed(text.substr(0, text.find('='))), subject);
     case ValueKind::account:
-      // The API carries it as UTF-8, so the store could not read the request.
+      // The API carries names as UTF-8, so the store could not parse a request with other bytes.
       if (!is_utf8(text)) return Error{Errc::invalid_argument, subject + " must be UTF-8"};
       [[fallthrough]];
     case ValueKind::name:

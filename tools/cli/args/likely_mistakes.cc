@@ -21,11 +21,11 @@
 namespace conclave::cli {
 namespace {
 
-// The flags that make a verb do something else than wait for its turn.
+// These flags make a verb perform another action instead of joining the queue.
 constexpr std::string_view kActionFlags[] = {
     "list",      "status",    "history",  "leader", "listen", "watch",  "pause",    "resume",
     "step-down", "hand-over", "go-alone", "forget", "break",  "freeze", "unfreeze", "help"};
-// The words that other tools have for those actions. The first flag that the verb has is meant.
+// Maps other tools' words to our action flags. The first match that the verb supports is used.
 constexpr std::pair<std::string_view, std::string_view> kActionSynonyms[] = {
     {"list", "status"},
     {"status", "list"},
@@ -46,7 +46,7 @@ std::string bare_letters(std::string_view word) {
   return absl::StrReplaceAll(lower_cased(word), {{"-", ""}, {"_", ""}});
 }
 
-// The flag that somebody means who writes `word` as if it were a subcommand.
+// Returns the action flag that the user probably meant by typing `word` as a subcommand.
 std::optional<FlagId> action_meant(const Verb& verb, std::string_view word) {
   const std::string letters = bare_letters(word);
   if (letters == kHelpFlag.name) return kHelpFlag;
@@ -64,7 +64,7 @@ std::optional<FlagId> action_meant(const Verb& verb, std::string_view word) {
   return std::nullopt;
 }
 
-// The command line with `action` as a flag. `others` are the words beside the action's.
+// Returns the corrected command line, with `action` as a flag. `others` are the remaining words.
 std::string line_meant(const Verb& verb, FlagId action, const std::vector<std::string>& others) {
   std::vector<std::string> name;
   if (action != kHelpFlag && !others.empty()) name = {others.front()};
@@ -79,7 +79,7 @@ std::string line_meant(const Verb& verb, FlagId action, const std::vector<std::s
 std::optional<std::string> operand_for_action(const Arguments& arguments) {
   const Verb& verb = *arguments.verb;
   if (!verb.holds_turn) return std::nullopt;
-  // Somebody who gives any other flag has read the help.
+  // Give no hint if the user has passed a less common flag, and so has probably read the help.
   const auto shows_intent = [&arguments](const Flag& flag) {
     return arguments.is_in_effect(flag) && flag != kTimeoutFlag && flag != kTtlFlag &&
            flag != kLimitFlag;
@@ -138,14 +138,14 @@ std::optional<std::string> program_as_operand(const Arguments& arguments) {
   return std::nullopt;
 }
 
-// The shell would report such a script as "not found", and perhaps only hours later.
+// Warns of scripts that cannot run. The shell would only say "not found", perhaps hours later.
 void add_script_flaws(const Arguments& arguments, std::vector<std::string>& hints) {
   const Verb& verb = *arguments.verb;
   std::vector<std::string> programs;
   // The other verbs diagnose their COMMAND when it fails.
   if (verb.name == "watch" && !arguments.command.empty()) programs = {arguments.command.front()};
   for (const Flag& flag : verb.flags) {
-    // A candidate examines its hooks by itself, and tells the cluster.
+    // Skip the hooks of `elect`, because a candidate checks them itself and publishes the result.
     if (flag.kind != ValueKind::line || (verb.name == "elect" && flag.name != "check")) continue;
     const std::string lines = arguments.raw_text(flag);
     for (const std::string_view line : split_at(lines, '\0')) {
@@ -161,7 +161,7 @@ void add_script_flaws(const Arguments& arguments, std::vector<std::string>& hint
   }
 }
 
-// Seconds that people really use, such as 3600 or 86400, are no multiples of 500.
+// Detects a --ttl meant as milliseconds. Common TTLs, such as 3600, are not multiples of 500.
 std::optional<std::string> ttl_in_milliseconds(const Arguments& arguments) {
   if (!arguments.takes(kTtlFlag) || !arguments.has(kTtlFlag)) return std::nullopt;
   const std::string text = cleaned_input(kTtlFlag.kind, arguments.raw_text(kTtlFlag));

@@ -10,7 +10,6 @@
 namespace conclave::cli {
 namespace {
 
-// A paragraph, or a row of a table.
 struct ProseBlock {
   std::string head;  // kept as it is: the indentation, and a row's term
   std::string text;

@@ -11,8 +11,8 @@ namespace conclave::cli {
 inline constexpr ListFlag kPeerUrlsFlag{"peer-urls", ValueKind::addresses};
 inline constexpr BooleanFlag kLearnerFlag{"learner"};
 
-// Make the requests of the member commands from their command lines. Errors are invalid_argument
-// and say what was expected.
+// These functions build the requests of the member commands from their command lines. Errors are
+// invalid_argument, and say what was expected.
 
 // The member whose hexadecimal id is the first operand.
 Result<std::uint64_t> member_operand(const Arguments& arguments);

@@ -29,7 +29,7 @@ namespace {
 
 namespace options = boost::program_options;
 
-// Boost's time grows with the square of the words that it gets.
+// Boost's parser takes quadratic time, so the number of words is limited.
 constexpr std::size_t kFlagWordsMax = 10'000;
 constexpr std::size_t kWarningsMax = 20;
 
@@ -60,9 +60,9 @@ const Flag* flag_given_by(const std::string& word, std::span<const Flag> flags) 
   return found == flags.end() ? nullptr : &*found;
 }
 
-// Respells the flags so that Boost reads them as etcdctl does. Left to itself, it takes the "a" of
-// "--prefix a" as a value, and keeps the "=" of "-w=json". Its refusal of "--password=" stays: that
-// is what an unset variable leaves. The other words go to `operands`.
+// Rewrites the flags so that Boost parses them as etcdctl does. Boost would otherwise take the "a"
+// of "--prefix a" as a value, and keep the "=" of "-w=json". It still rejects "--password=", which
+// usually comes from an unset variable. Words that are not flags go to `operands`.
 std::vector<std::string> spelled_for_boost(std::span<const std::string> words,
                                            std::span<const Flag> flags,
                                            std::vector<std::string>& operands) {
@@ -84,7 +84,7 @@ std::vector<std::string> spelled_for_boost(std::span<const std::string> words,
     } else if (flag->kind == ValueKind::boolean) {
       out.back() += "=true";
     } else if (++i < words.size()) {
-      // As a word of its own, a value that looks like a short flag is taken for a missing one.
+      // Attach a value that looks like a flag with "=", or Boost would report a missing value.
       const Flag* const alike = flag_named(words[i]);
       if (alike != nullptr && alike->kind == ValueKind::boolean) {
         out.back() += "=" + words[i];
@@ -146,7 +146,7 @@ std::size_t operands_min(const Verb& verb) {
   return static_cast<std::size_t>(verb.checks_last_operand ? needed - 1 : needed);
 }
 
-// "NAME [VALUE]" has NAME and VALUE.
+// Returns an operand's name without brackets, such as "VALUE" for index 1 of "NAME [VALUE]".
 std::string_view operand_word(const Verb& verb, std::size_t index) {
   const std::string_view word =
       operand_words(verb).at(std::min(index, operand_words(verb).size() - 1));
@@ -159,14 +159,14 @@ std::string subject_of(const Verb& verb, std::size_t index) {
   return "the " + lower_cased(word.substr(0, word.find('[')));
 }
 
-// The name of a flag with its dashes, or the word of an operand, which is in capitals.
+// Adds "--" to a flag's name. An operand's name, which is in capitals, is returned unchanged.
 std::string as_typed(std::string_view word) {
   const bool is_operand = std::isupper(static_cast<unsigned char>(word.front())) != 0;
   return (is_operand ? "" : "--") + std::string(word);
 }
 
-// The items of a list are used without the blanks around them, so those do not count. Exclusive
-// names are never changed.
+// Splits a list into the items to validate. Items are trimmed, as they will be when used, except
+// for exclusive names, which are never changed.
 std::vector<std::string_view> items_to_check(const Flag& flag, std::string_view text,
                                              char separator) {
   if (!flag.is_list) return {text};
@@ -174,7 +174,7 @@ std::vector<std::string_view> items_to_check(const Flag& flag, std::string_view 
                                                 : items_of(text, separator);
 }
 
-// Our systemd units give these flags before the site's own, which may replace them.
+// Our systemd units preset these flags, and the user may override them by repeating them.
 bool is_preset_by_unit(const Verb* verb, const Flag& flag) {
   constexpr std::array<std::string_view, 4> kOfWorker{"kill-after", "exit-after-failures",
                                                       "keep-errors", "finish-on-stop"};
@@ -182,7 +182,7 @@ bool is_preset_by_unit(const Verb* verb, const Flag& flag) {
                                  std::ranges::count(kOfWorker, flag.name) > 0);
 }
 
-// An action, such as --list, takes no turn, so the flags for taking one have no effect beside it.
+// Whether `flag` has an effect with `action`. Actions such as --list ignore the flags for queueing.
 bool goes_with_action(const Flag& flag, const Flag& action) {
   const auto is_among = [](std::string_view name, std::string_view list) {
     return std::ranges::count(split_at(list, ' '), name) > 0;
@@ -237,7 +237,7 @@ class Parser {
  private:
   Error wrong(std::string what) const {
     what = abridged_message(std::move(what));
-    // A terminal would write the rest of the message over its beginning.
+    // Escape CR, or a terminal would overwrite the beginning of the message.
     absl::StrReplaceAll({{"\r", "\\r"}}, &what);
     const bool has_advice = what.ends_with('?') || what.contains(kCommandFlagsHint);
     if (!has_advice && !write_out_pointer_.empty()) what += "; " + write_out_pointer_;
@@ -309,7 +309,7 @@ class Parser {
   // An unknown flag is reported first: the word taken for a command may be that flag's value.
   Error unknown_word(std::size_t at, const std::string& complaint, std::string_view group) const {
     for (std::size_t i = 0; i < at; ++i) {
-      // The value is cut off: it follows the = of a long flag, or the letter of a short one.
+      // Strip the flag's value, which follows the = of a long flag or the letter of a short flag.
       const std::string name = words_[i].starts_with("--")
                                    ? words_[i].substr(0, words_[i].find('='))
                                    : words_[i].substr(0, 2);
@@ -344,7 +344,7 @@ class Parser {
     for (const Flag& flag : flags_) {
       arguments_.values_[flag] = {.text = std::string(flag.fallback)};
     }
-    // --list and --status stand for each other.
+    // --list and --status are aliases of each other.
     const auto shows = std::ranges::find_if(
         flags_, [](const Flag& flag) { return flag == kListFlag || flag == kStatusFlag; });
     if (shows == flags_.end()) return;
@@ -385,8 +385,8 @@ class Parser {
     }
   }
 
-  // The line with "--" before the program. Our flags that follow the program's name go to the
-  // program, or else move before the "--".
+  // Returns the command line with "--" inserted before the program. Conclave's flags after the
+  // program's name move before the "--" if `are_flags_ours`, and otherwise stay with the program.
   std::string line_with_dashes(std::size_t program_at, bool are_flags_ours) const {
     std::string ours = "conclave " + std::string(arguments_.verb->name);
     std::string theirs = " --";
@@ -406,12 +406,12 @@ class Parser {
     return printable(ours + theirs);
   }
 
-  // Many programs have flags such as --namespace or --limit, so only the author knows whose it is.
+  // Rejects our flags after the program's name, because the program may have a --limit of its own.
   Result<void> check_flags_after_program() {
     if (!program_at_) return {};
     const std::string program = go_quoted(words_[*program_at_]);
-    // Whoever writes --help wants no work done, but many programs take -h for a host or a format.
-    // If an empty variable has left out an operand, -h stands before the word taken for a program.
+    // Run nothing. Also fail if -h follows an operand, because it may be the program's own flag. If
+    // an empty variable has dropped an operand, -h may even precede the supposed program.
     if (arguments_.help) {
       if (short_help_follows_operand_ && !begins_with_help_) {
         arguments_.help_is_short = true;
@@ -433,7 +433,7 @@ class Parser {
   // `word` is the flag as Boost reports it.
   Error unknown_flag(const std::string& word) {
     const Verb* const verb = arguments_.verb;
-    // The value is cut off: it may be a password.
+    // Strip the value, because it may be a password.
     const std::string typed = word.substr(0, word.find('='));
     const auto is_typed = [&](const std::string& each) { return each.starts_with(typed); };
     const auto own_words = std::span(words_).first(program_at_.value_or(words_.size()));
@@ -446,7 +446,6 @@ class Parser {
     return wrong("unknown flag " + typed + hint + suggested_flag(flags_, typed));
   }
 
-  // A flag's help says what its value is.
   Error lacks_value(const std::string& word) const {
     const Flag* const flag = flag_given_by(word, flags_);
     if (flag == nullptr || flag->kind == ValueKind::boolean)
@@ -495,14 +494,14 @@ class Parser {
     return set(flag, option.value.empty() ? "true" : option.value.front(), dashed(flag));
   }
 
-  // `origin`: the flag or the variable.
+  // `origin` is the name of the flag or variable that supplied the value.
   Result<void> set(const Flag& flag, const std::string& given, const std::string& origin) {
     const ValueKind kind = flag.kind;
     const std::string text = cleaned_input(kind, given);
     if (const auto bad = value_error(flag, text)) return wrong(origin + " " + *bad);
     const char separator = flag.items_have_commas || kind == ValueKind::named_value ? '\0' : ',';
     for (const std::string_view item : items_to_check(flag, text, separator)) {
-      // If a login succeeds, its name is no mistake; if it fails, the store says so.
+      // Do not warn about a login's name, because the store rejects a wrong name anyway.
       if (kind == ValueKind::login) continue;
       if (auto checked = check_input(kind, item, origin); !checked) return checked;
       if (kind != ValueKind::named_value || !item.contains('=')) continue;
@@ -609,7 +608,7 @@ class Parser {
     return {};
   }
 
-  // Leaves one source of the password. One on the command line goes before one in the environment.
+  // Picks one source for the password. The command line takes precedence over the environment.
   Result<void> choose_password() {
     Arguments::Value& file = arguments_.values_[kPasswordFileFlag];
     Arguments::Value& password = arguments_.values_[kPasswordFlag];
@@ -640,7 +639,7 @@ class Parser {
 
   Result<void> read_environment() {
     std::vector<Flag> flags(global_flags().begin(), global_flags().end());
-    // This flag of a verb shares its variable with conclaved.
+    // Only one verb-specific flag has a variable: --trust-network, which conclaved reads too.
     if (arguments_.verb != nullptr) {
       std::ranges::copy_if(arguments_.verb->flags, std::back_inserter(flags),
                            [](const Flag& flag) { return flag.name == "trust-network"; });
@@ -697,7 +696,7 @@ class Parser {
   std::optional<std::size_t> program_at_;  // in words_; nullopt if no program stands before "--"
   std::vector<Flag> flags_after_program_;
   bool short_help_follows_operand_ = false;
-  std::string write_out_pointer_;  // not empty if -w seems to be meant as in another tool
+  std::string write_out_pointer_;  // a hint, if -w seems to be meant as another tool's flag
   std::string_view alias_;
   std::string_view alias_target_;
   std::vector<Flag> flags_;

@@ -17,7 +17,7 @@ namespace {
 constexpr std::size_t kCopyBlockBytes = 128;
 constexpr std::size_t kCopyBytesMax = 4096;
 
-// nullptr on failure.
+// Maps a shared memory segment. Returns nullptr on failure.
 char* attach_segment(int segment, int flags) {
   void* const memory = ::shmat(segment, nullptr, flags);
   return reinterpret_cast<std::intptr_t>(memory) == -1 ? nullptr : static_cast<char*>(memory);

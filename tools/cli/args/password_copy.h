@@ -9,7 +9,7 @@ namespace conclave::cli {
 // conclave keeps a piped password in a file, which COMMAND cannot read if it switches to another
 // user. So conclave also puts an encrypted copy in world-readable shared memory, and passes the
 // decryption key to COMMAND in this variable. The copy vanishes with this process, even after
-// SIGKILL, so a leaked key works only on this machine and only while this process runs.
+// SIGKILL, so a leaked key works only on this host and only while this process runs.
 inline constexpr const char* kPasswordCopyVariable = "CONCLAVE_PASSWORD_COPY";
 
 // Shares an encrypted copy of the password file `path`, and returns the decryption key. Returns ""

@@ -19,9 +19,8 @@ inline constexpr TextFlag kConsistencyFlag{"consistency", ValueKind::word};
 inline constexpr BooleanFlag kPrevKvFlag{"prev-kv"};
 inline constexpr BooleanFlag kIgnoreValueFlag{"ignore-value"};
 
-// The command lines of put, get and del, which are also the operations in the text of a
-// transaction, and the requests made from them. Errors are invalid_argument and name the flag or
-// operand.
+// kv_verbs() describes put, get and del, which are also the operations of a transaction script. The
+// functions below build their requests. Errors are invalid_argument, and name the flag or operand.
 std::span<const Verb> kv_verbs();
 
 Result<etcdserverpb::RangeRequest> range_request(const Arguments& arguments);
@@ -33,7 +32,7 @@ Result<etcdserverpb::DeleteRangeRequest> delete_request(const Arguments& argumen
 // True for --consistency l, false for s. Errc::invalid_argument: any other value.
 Result<bool> is_linearizable(const Arguments& arguments);
 
-// Key and end of a range as the flags --prefix and --from-key ask for them.
+// The key range that the operands, --prefix and --from-key select.
 struct KeyRange {
   std::string key{};
   std::string range_end{};

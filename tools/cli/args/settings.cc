@@ -36,7 +36,7 @@ Result<Arguments> parse_with_settings(std::span<const std::string> words,
     const Result<void> checked = check_namespace(*arguments);
     return checked ? arguments : checked.error();
   }
-  // A flag overrides the file as its variable would.
+  // Treat these flags as environment variables, so that they override the settings file.
   std::map<std::string, std::string> flags;
   for (const TextFlag flag : std::array{kEndpointsFlag, kCacertFlag, kCertFlag, kKeyFlag, kUserFlag,
                                         kPasswordFlag, kPasswordFileFlag}) {
@@ -56,7 +56,7 @@ Result<Arguments> parse_with_settings(std::span<const std::string> words,
         words, verbs, [&](const std::string& name) { return variables.value(name); },
         [&](const std::string& name) { return variables.origin(name); });
     if (!arguments) return Error{Errc::io, arguments.error().message};
-    // The user may come from the file, so the parser cannot tell.
+    // The parser cannot make this check, because --user may come from the settings file.
     if (arguments->origin(kPasswordFlag) == dashed(kPasswordFlag) && !arguments->has(kUserFlag))
       return usage_error("--password needs --user");
     usable = check_namespace(*arguments);

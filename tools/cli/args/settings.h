@@ -7,7 +7,7 @@
 
 namespace conclave::cli {
 
-// Like parse_arguments(), but fills in missing values from the machine's settings file. If the
+// Like parse_arguments(), but fills in missing values from the host's settings file. If the
 // cluster or the namespace is ambiguous, it sets Arguments::settings_error instead of failing, so
 // that verbs which never connect still work. Fails with `io` if a value in the file is invalid.
 Result<Arguments> parse_with_settings(std::span<const std::string> words,

@@ -18,28 +18,27 @@ namespace conclave::cli {
 
 // The command line described as data: its verbs, their flags, and the texts of --help.
 
-// What a flag or an operand takes. The kind also says what the parser does about characters that
-// nobody sees. Words come from files, web pages and other commands, and bring such characters
-// along. They are removed where that cannot change what is meant. A name is never changed, because
-// something may be stored under it.
+// The type of a flag's or an operand's value. It also decides how the parser treats invisible
+// characters, which come with text pasted from files or web pages. The parser strips them where
+// that is harmless. It never changes a name, because data may be stored under that exact name.
 enum class ValueKind : std::uint8_t {
   text,         // a key, a value, a label: taken as it is
   name,         // gets a warning if it has invisible characters, or blanks around it
-  key_part,     // the same, but control characters are refused, as the recipes refuse them
+  key_part,     // like `name`, but control characters are refused, as in the recipes
   account,      // the name of a user or a role, which must also be UTF-8
   login,        // an account, optionally followed by ":" and a password
   named_value,  // NAME=VALUE, where NAME is a name
-  // A name under which holders exclude each other. It is refused instead of getting a warning: a
-  // second lock that looks like the first would let two holders in.
+  // The name of a lock or the like. Invisible characters are an error here, not a warning, because
+  // two locks whose names look the same would let two holders in.
   exclusive_name,
   prefix,     // of keys: gets a warning if it begins with a byte order mark or ends with a CR
-  line,       // a shell line: loses a byte order mark and one line end
-  password,   // the same, and it is hidden from the list of processes
-  path,       // a line, unless only the file with those characters exists
-  word,       // an address or a choice: loses all blanks around it
-  addresses,  // the same, and line ends separate as commas do
-  seconds,    // a time, which becomes its number of seconds
-  // These are words that the parser checks. They are only for flags.
+  line,       // a shell line; a byte order mark and one line end are stripped
+  password,   // like `line`, and hidden from the process list
+  path,       // like `line`, unless only the unstripped path exists
+  word,       // an address or a choice; surrounding blanks are stripped
+  addresses,  // like `word`, and line ends count as commas
+  seconds,    // a duration, which is converted to a number of seconds
+  // The parser validates the following kinds. Only flags may have them.
   boolean,   // --prefix, --prefix=false
   number,    // --limit 10
   duration,  // --timeout 5s, 500ms, 1m30s, 7d; a number alone is seconds
@@ -49,8 +48,8 @@ enum class ValueKind : std::uint8_t {
 // constant begins the flag's row in a verb's table, and Arguments::get() reads the value by it.
 struct FlagId {
   std::string_view name{};
-  ValueKind kind = ValueKind::boolean;  // of a list: that of each item
-  bool is_list = false;  // given several times, its values add up; otherwise they must be equal
+  ValueKind kind = ValueKind::boolean;  // for a list, the kind of each item
+  bool is_list = false;  // if true, repeated values accumulate; otherwise they must be equal
   bool items_have_commas = false;  // of a list: each value is one item, and NUL separates them
 
   friend auto operator<=>(const FlagId&, const FlagId&) = default;
@@ -90,15 +89,15 @@ struct FlagDetails {
   char letter = 0;              // 0: has no short form
   std::string_view fallback{};  // the value if it is not given; empty: none
   std::string_view help{};
-  // With this flag the verb works only on what is stored already, and so can make no second lock.
-  // An exclusive name among its operands then gets a warning instead of being refused.
+  // True if this flag makes the verb act on an existing item, as --list does. No lookalike lock can
+  // then be created, so a suspicious exclusive name gets a warning instead of an error.
   bool acts_on_existing = false;
   bool runs_command = false;  // COMMAND runs although acts_on_existing is set
-  // What must not be given together with it, separated by blanks: the names of flags, words of
-  // Verb::operands, or COMMAND. Only one of two flags needs to name the other.
+  // A space-separated list of the flags, operand names or COMMAND that conflict with this flag.
+  // Only one of two conflicting flags needs to name the other.
   std::string_view excludes{};
   std::string_view needs{};  // flags that must be given together with it, separated by blanks
-  const summary::Recipe* recipe = nullptr;  // whose items it names; the Tab key offers them
+  const summary::Recipe* recipe = nullptr;  // the recipe whose names shell completion offers
 };
 
 // A row of a verb's table: {kTimeoutFlag, {.help = "…"}}.
@@ -108,23 +107,22 @@ class Arguments;
 
 struct Verb {
   std::string_view name{};  // "put", "lease grant"
-  // As --help shows them: "KEY [RANGE_END]". The parser counts the words up to the first flag, and
-  // demands those without brackets. A last word with "…" may be repeated.
+  // The operands as --help shows them: "KEY [RANGE_END]". The parser counts the words up to the
+  // first flag, and requires those without brackets. A last word with "…" may be repeated.
   std::string_view operands{};
-  // The parser does not demand the last of those, because the verb's flags decide whether it is
-  // needed.
+  // If true, the verb itself checks the last required operand, because some flags make it optional.
   bool checks_last_operand = false;
-  std::array<ValueKind, 4> operand_kinds{};  // in their order; those left out are texts
+  std::array<ValueKind, 4> operand_kinds{};  // one per operand; the default is `text`
   bool takes_command = false;       // the words after "--", or after the operands, are a command
   bool holds_turn = false;          // waits for a lock or the like; has more exit statuses
-  bool checks_format = false;       // it always refuses a wrong --write-out, so the parser need not
+  bool checks_format = false;       // the verb itself validates --write-out
   std::string_view extra_format{};  // a value of --write-out that only this verb takes
   std::string_view summary{};
   std::string_view details{};  // further lines of its help, may be empty
   std::string_view example{};
   std::span<const Flag> flags{};
-  // The recipe of which the first operand names an item. The Tab key offers those names, and the
-  // error "permission denied" says which rights the user needs.
+  // The recipe that the first operand names an item of, such as a lock. Shell completion offers the
+  // items' names, and "permission denied" errors say which permissions the user needs.
   const summary::Recipe* recipe = nullptr;
   int (*run)(const Arguments& arguments) = nullptr;  // returns the exit status
   std::string_view job{};                            // its heading in --help; set by all_verbs()
@@ -133,7 +131,7 @@ struct Verb {
 // Flags of every verb. Each can also be given as CONCLAVE_<NAME> in the environment.
 std::span<const Flag> global_flags();
 
-// For a verb that has flags of its own and a shared table.
+// Joins a verb's own table of flags with a shared table.
 template <std::size_t kFirst, std::size_t kSecond>
 constexpr auto concatenated(const Flag (&first)[kFirst], const Flag (&second)[kSecond]) {
   std::array<Flag, kFirst + kSecond> all{};

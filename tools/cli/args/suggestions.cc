@@ -12,7 +12,7 @@
 namespace conclave::cli {
 namespace {
 
-// A longer word resembles no command or flag, and comparing it would only take time.
+// Longer words get no suggestion, because they resemble no command and are slow to compare.
 constexpr std::size_t kComparedBytesMax = 100;
 
 // A word that other tools have for one of our commands.
@@ -47,7 +47,7 @@ std::string suggested_verb(std::span<const Verb> verbs, std::string_view group,
     }
   }
   std::vector<std::string_view> words;
-  // For "grant" or "lease-grant" in place of "lease grant".
+  // Two-word verbs to suggest, such as "lease grant" if the user typed "grant" or "lease-grant".
   std::vector<std::string_view> whole_names;
   for (const Verb& verb : verbs) {
     const std::size_t space = verb.name.find(' ');

@@ -8,7 +8,7 @@
 namespace conclave::cli {
 namespace {
 
-// Whether `text`, the value of etcdctl's variable for `flag`, says what is used anyway.
+// Whether `text`, the value of etcdctl's variable for `flag`, equals the value that we use.
 bool equals_used_value(const Arguments& arguments, TextFlag flag, std::string text) {
   const std::string used = arguments.get(flag);
   if (text == used || flag != kEndpointsFlag) return text == used;

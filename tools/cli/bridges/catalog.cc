@@ -68,7 +68,7 @@ Result<catalog::ServeOptions> catalog_flags(const Arguments& arguments) {
 }
 
 int run_catalog(const Arguments& arguments) {
-  // Scripts that were written for Consul send this to reload it, and we have nothing to reload.
+  // Ignore SIGHUP. Scripts send it to reload Consul's agent, and we have nothing to reload.
   if (arguments.has(kAgentFlag)) std::signal(SIGHUP, SIG_IGN);
   return run_bridge(arguments, catalog_flags(arguments), catalog::serve);
 }

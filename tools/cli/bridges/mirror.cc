@@ -59,7 +59,7 @@ Result<mirror::JobOptions> mirror_flags(const Arguments& arguments) {
   if ((given(kOwnerFlag) || given(kModeFlag)) && !names_directory(to))
     return usage_error("--owner and --mode have no effect, because --to names a cluster");
   const std::string& prefix = arguments.operands.at(0);
-  // One variable that is not set must not turn the whole destination into the copy.
+  // An unset shell variable gives an empty prefix, and --replace would then wipe the destination.
   const bool takes_all = !names_directory(to) && given(kDestPrefixFlag).value_or(prefix).empty();
   if (takes_all && arguments.get(kReplaceFlag) && !(prefix.empty() && given(kDestPrefixFlag))) {
     return usage_error(

@@ -42,7 +42,7 @@ Error with_pipe_advice(const std::string& key_namespace, Error error, const std:
 int run_pipe(const Arguments& arguments) {
   const Result<std::chrono::seconds> ttl = ttl_of(arguments);
   if (!ttl) return fail(ttl.error());
-  // A prompt for the password would take the first request for the answer.
+  // Never prompt for the password, because the prompt would consume the first request on stdin.
   const std::string user = arguments.get(kUserFlag);
   if (!user.empty() && !user.contains(':') && !arguments.has(kPasswordFlag)) {
     return fail(usage_error("--user needs --password or --password-file"));

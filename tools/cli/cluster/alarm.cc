@@ -19,7 +19,7 @@ Result<std::string> disarm_all(Client& client, const PrintOptions& options) {
     request.set_action(AlarmRequest::DEACTIVATE);
     request.set_memberid(alarm.memberid());
     request.set_alarm(alarm.alarm());
-    // A retry is harmless: disarming an alarm twice has the effect of once.
+    // Send this as a read, so that it is retried. Disarming an alarm twice is harmless.
     const auto reply = client::call<api::AlarmCall>(client, request, {}, CallKind::read);
     if (!reply) return of_store(reply.error());
     disarmed.mutable_alarms()->MergeFrom(reply->alarms());

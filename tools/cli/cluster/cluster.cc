@@ -18,7 +18,7 @@ constexpr NumberFlag kHashRevFlag{"rev"};
 
 // Connects, and calls `ask` with the endpoints that the flags name. Returns its exit status.
 int ask_endpoints(const Arguments& arguments, const std::function<int(MemberLinks&)>& ask) {
-  // connect() would report that nobody answers, because the links have connections of their own.
+  // The links have their own connections, so connect() would wrongly warn that no member responds.
   auto options = client_options(arguments);
   if (!options) return fail(options.error());
   auto client = Client::connect(*std::move(options));
@@ -38,7 +38,7 @@ struct Revisions {
   // The newest revision that every answering endpoint has reached, so that hashes can be compared
   // while writes go on. 0 if no endpoint answers; HashKV takes 0 for the newest revision.
   std::int64_t common = 0;
-  std::string empty;  // an endpoint that holds nothing, while others do
+  std::string empty;  // an endpoint whose store is empty while others have data, or ""
 };
 Revisions common_revision(MemberLinks& links) {
   constexpr std::int64_t kEmptyStoreRevision = 1;

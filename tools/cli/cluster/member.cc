@@ -16,7 +16,6 @@ namespace {
 
 using namespace etcdserverpb;  // NOLINT: a file of calls with this package's messages
 
-// Adds advice for the operator to the store's refusal.
 Error with_advice(Error error) {
   if (error.reason == ErrorReason::cluster_unhealthy) {
     error.message +=

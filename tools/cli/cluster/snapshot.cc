@@ -26,7 +26,7 @@ Result<void> receive(RawStream& stream, const CallOptions& options, SnapshotFile
     return error;
   };
   for (;;) {
-    // With a slow disk the stream never has to wait, and would not look at the token.
+    // Check the token here. next() checks it only when it waits, which a slow disk can prevent.
     if (options.stop.stop_requested()) return Error{Errc::cancelled, "interrupted"};
     const auto bytes = stream.next(options.stop, options.timeout);
     if (!bytes) {
@@ -60,14 +60,14 @@ Result<void> download(Client& client, const std::string& endpoint, const CallOpt
   return receive(*stream, options, file);
 }
 
-// Whether the member is at fault, and nothing is written yet, so that another one may do better.
+// Whether to try another member, because this member was unreachable and nothing is written yet.
 bool may_ask_another(const Error& error, const SnapshotFile& file) {
   return file.size() == 0 && (error.code == Errc::unavailable || error.code == Errc::timed_out);
 }
 
-// Returns the endpoint that has sent the snapshot. A single one is taken even without a quorum: it
-// may be all that is left of the cluster. Of several, only one that answers a linearizable read is
-// taken, because its state contains every write acknowledged before.
+// Returns the endpoint that has sent the snapshot. A single endpoint is used even without a quorum,
+// as it may be the last surviving member. With several endpoints, the member must pass a
+// linearizable read, which proves that it has every acknowledged write.
 Result<std::string> download_from_any(Client& client, std::vector<std::string> endpoints,
                                       const CallOptions& options, SnapshotFile& file) {
   const std::size_t given = endpoints.size();
@@ -81,7 +81,7 @@ Result<std::string> download_from_any(Client& client, std::vector<std::string> e
         no_quorum = read.error();
         continue;
       }
-      // A stalled member comes last. It may still be able to send what its store has.
+      // Try a stalled member last. It may still be able to send a snapshot.
       if (i < given && !check_not_stalled(link)) {
         endpoints.push_back(endpoint);
         continue;
@@ -106,7 +106,7 @@ struct Saved {
 Result<Saved> save(const std::string& path, const ClientOptions& store, std::stop_token stop) {
   auto client = Client::connect(store);
   if (!client) return client.error();
-  // A file that grows beyond `ulimit -f` is then an error like a full disk.
+  // Ignore SIGXFSZ, so that exceeding `ulimit -f` is an ordinary write error, like a full disk.
   (void)std::signal(SIGXFSZ, SIG_IGN);
   auto file = SnapshotFile::create(path);
   if (!file) return file.error();
@@ -128,11 +128,11 @@ int run_snapshot_save(const Arguments& arguments) {
   if (!options) return fail(options.error());
   // Tries the format on an empty result first, so that a wrong --write-out fails before the work.
   if (const auto shown = formatted(*options, SavedSnapshot()); !shown) return fail(shown.error());
-  // This comes before signals are taken, so that Ctrl-C ends a prompt for the password at once.
+  // Do this before blocking signals, so that Ctrl-C ends a password prompt at once.
   const Result<ClientOptions> store = client_options(arguments);
   if (!store) return fail(store.error());
   const std::string& path = arguments.operands.at(0);
-  // A signal makes the work fail, so that it removes its file, and then ends the process.
+  // On a signal, save() fails and removes its partial file. The process then dies by that signal.
   const Signals signals(false);
   StopOnSignal stop(signals, SnapshotFile::timeout_for(path));
   const auto saved = save(path, *store, stop.token());

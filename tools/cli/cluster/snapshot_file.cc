@@ -101,10 +101,10 @@ Result<std::string> SnapshotFile::set_other_history_aside(std::stop_token stop) 
   if (part_ == path_ || ::access(path_.c_str(), F_OK) != 0) return std::string();
   const server::ReadOptions reading{.stop = std::move(stop)};
   const auto old = server::inspect_snapshot(path_, reading);
-  // A file that cannot be read may be the better one. A damaged or foreign file is replaced.
+  // Keep an unreadable old file, as it may be valid. Replace it only if it is damaged or foreign.
   if (!old && (old.error().code == Errc::io || reading.stop.stop_requested())) return old.error();
   if (!old) return std::string();
-  // A reader needs the shared lock, which still keeps other writers out.
+  // Downgrade to a shared lock, which inspect_snapshot() needs. Other writers are still kept out.
   ::flock(file_.get(), LOCK_SH);
   const auto fresh = server::inspect_snapshot(part_, reading);
   if (!fresh) return fresh.error();
@@ -121,7 +121,7 @@ bool SnapshotFile::rename_part() const {
   if (::renameat2(AT_FDCWD, part_.c_str(), AT_FDCWD, path_.c_str(), RENAME_NOREPLACE) == 0) {
     return true;
   }
-  // NFS does not know that flag.
+  // NFS does not support RENAME_NOREPLACE, so fall back to link().
   return errno == EINVAL && ::link(part_.c_str(), path_.c_str()) == 0 &&
          ::unlink(part_.c_str()) == 0;
 }

@@ -45,7 +45,6 @@ constexpr BooleanFlag kKeepRevisionsFlag{"keep-revisions"};
 constexpr TextFlag kWalDirFlag{"wal-dir", ValueKind::path};
 constexpr NumberFlag kInitialMemoryMapSizeFlag{"initial-memory-map-size"};
 
-// The flags of all verbs that read a snapshot.
 struct SnapshotFlags {
   std::string file;
   std::string format;
@@ -161,7 +160,7 @@ Result<RestoreFlags> restore_flags(const Arguments& arguments) {
       return wrong_flag(kRestoreTimeFlag, good.error().message + "; use the output of date +%s");
     flags.first.time = std::chrono::system_clock::from_time_t(time_s);
   } else if (!flags.first.bump && flags.member.initial_cluster.size() < 2) {
-    // Several members would each read another time from the clock, and not form one cluster.
+    // Use the clock only for a single member. Several would get different times, and so diverge.
     flags.first.time = std::chrono::system_clock::now();
   }
   return flags;
@@ -194,7 +193,7 @@ class ProgressBar {
     line_.show(line);
   }
 
-  // Takes the line off, before something else is printed.
+  // Erases the progress bar. Call this before printing anything else.
   void clear() { line_.clear(); }
 
  private:
@@ -209,13 +208,13 @@ class ProgressBar {
 using SnapshotWork = std::function<Result<SnapshotSummary>(const std::string& file,
                                                            const server::ReadOptions& reading)>;
 
-// Runs the work with a progress bar, and returns its summary as text. A signal makes the work fail,
-// so that it removes what it has made, and then ends the process.
+// Runs `work` with a progress bar, and returns its summary as text. On a signal, `work` fails and
+// removes its partial output. The process then dies by that signal.
 Result<std::string> work_on_snapshot(const SnapshotFlags& flags, const SnapshotWork& work,
                                      std::chrono::milliseconds timeout = StopOnSignal::kPatience) {
   // Tries the format on an empty result first, so that a wrong --write-out fails before the work.
   if (auto shown = show(flags, {}); !shown) return shown;
-  // A file that grows beyond `ulimit -f` is then an error like a full disk.
+  // Ignore SIGXFSZ, so that exceeding `ulimit -f` is an ordinary write error, like a full disk.
   (void)std::signal(SIGXFSZ, SIG_IGN);
   const Signals signals(false);
   StopOnSignal stop(signals, timeout);

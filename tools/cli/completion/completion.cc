@@ -23,8 +23,8 @@ namespace {
 
 constexpr BooleanFlag kAnswerFlag{"answer"};
 
-// The scripts know no verb and no flag: they ask this program. The line goes by standard input,
-// since it may have a password.
+// These scripts call this program for all completions. They pass the command line on standard
+// input, because it may contain a password.
 constexpr std::string_view kBashScript = R"(_conclave() {
   local rest program=${1/#\~/${HOME-}}
   type -P "$program" > /dev/null || program=conclave  # an alias
@@ -57,12 +57,12 @@ end
 complete -c conclave -f -a '(__conclave_offers)'
 )";
 
-// Nobody waits longer for the Tab key.
+// How long a press of the Tab key may wait for the store.
 constexpr std::chrono::milliseconds kCompletionTimeout{1500};
 
 // A shell's line up to the cursor, without its quoting. Nothing in it is expanded.
 struct TypedLine {
-  std::vector<std::string> words;  // the whole ones, without the program's name
+  std::vector<std::string> words;  // the complete words, without the program's name
   std::string begun;               // the word at the cursor
   bool is_in_quotes = false;
 };
@@ -74,11 +74,11 @@ struct Completion {
 
 struct Completions {
   std::vector<Completion> completions;      // verbs or flags; not all of them fit the begun word
-  const summary::Recipe* recipe = nullptr;  // whose items' names may follow
+  const summary::Recipe* recipe = nullptr;  // set if the name of a lock or the like may follow
   std::string before_name{};                // "--service=", or a list's earlier items
-  std::vector<std::string> global_flags{};  // those on the line, which say how to reach the store
-  const Verb* silence_verb = nullptr;       // set if a word of a problem may follow
-  std::vector<std::string> operands{};      // the words of that problem so far
+  std::vector<std::string> global_flags{};  // the typed flags that say how to reach the store
+  const Verb* silence_verb = nullptr;       // set if an operand of `silence` may follow
+  std::vector<std::string> operands{};      // the operands of `silence` typed so far
 };
 
 enum class Shell : std::uint8_t { bash, zsh, fish };
@@ -92,7 +92,7 @@ const Flag* typed_flag(std::span<const Flag> flags, std::string_view word) {
   return found == flags.end() ? nullptr : &*found;
 }
 
-// What the whole words of a line amount to.
+// The result of parsing the complete words before the cursor.
 struct LineSoFar {
   const Verb* verb = nullptr;
   std::string group{};  // "lease ", until the verb is known
@@ -160,7 +160,7 @@ std::vector<Completion> flag_completions(const Verb* verb) {
   return completions;
 }
 
-// Within quotes some characters cannot be escaped in the same way for both kinds.
+// Escapes `rest` for bash. Returns nullopt inside quotes if the escape depends on the quote's kind.
 std::optional<std::string> for_bash(std::string_view rest, bool is_in_quotes) {
   if (is_in_quotes) {
     if (rest.find_first_of("'\"\\$`!") != std::string_view::npos) return std::nullopt;
@@ -241,13 +241,13 @@ std::optional<Shell> shell_named(std::string_view name) {
   return std::nullopt;
 }
 
-// A line for each completion that fits. For bash, which inserts it as it is: what is still to be
-// typed, escaped. For the others, which quote by themselves: the word, a tab and the meaning.
+// Returns one line per matching completion. bash inserts the line verbatim, so it gets the escaped
+// rest of the word. zsh and fish do their own quoting, and get the word, a tab and a description.
 std::string answer_for(Shell shell, const TypedLine& line,
                        const std::vector<Completion>& completions) {
   std::string out;
   for (const Completion& completion : completions) {
-    // A name from the store may have line ends, or steer the terminal.
+    // Skip unprintable names, because line ends or escape sequences would corrupt the terminal.
     if (!completion.word.starts_with(line.begun) || printable(completion.word) != completion.word)
       continue;
     if (shell != Shell::bash) {
@@ -260,7 +260,7 @@ std::string answer_for(Shell shell, const TypedLine& line,
   return out;
 }
 
-// A client for the store that the typed line means. It never asks for a password.
+// Connects with the flags on the line that is being completed. Never prompts for a password.
 Result<Client> connect_as_typed(const Arguments& own, std::vector<std::string> words) {
   words.emplace_back("version");
   const auto variables = connection_variables(own);
@@ -278,7 +278,7 @@ Result<Client> connect_as_typed(const Arguments& own, std::vector<std::string> w
   return connect(*typed);
 }
 
-// The words that follow the operands in those problems which begin with them.
+// Completes the next operand of `silence`, from the problems that match the operands so far.
 Result<std::vector<std::string>> next_problem_words(Client client, const Completions& next) {
   const auto ids = console::read_problem_ids(
       std::move(client), next.silence_verb->name != "silence add", kCompletionTimeout);

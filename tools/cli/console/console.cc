@@ -23,7 +23,7 @@ constexpr TextFlag kTitleFlag{"title"};
 constexpr TextFlag kColorFlag{"color"};
 constexpr ListFlag kShowKeysFlag{"show-keys", ValueKind::prefix};
 
-// A page cannot show every character, and copying changes some. Such a word is spelled out.
+// Quotes a word for copying from the page. Characters that a browser would alter are escaped.
 std::string pastable_word(const std::string& word) {
   const bool is_plain =
       printable(console::page_text(word)) == word && invisible_character_in(word).empty();
@@ -36,7 +36,7 @@ std::string console_command_line(const std::string& connection,
   std::string line = "conclave";
   std::string operands;  // from "--" on
   for (const std::string& word : words) {
-    // The shell would cut the word there, and the command would act on another name.
+    // The shell would truncate the word at a NUL, and the command would act on another name.
     if (word.contains('\0')) return "# no command takes a name with a zero byte";
     (word == "--" || !operands.empty() ? operands : line).append(" ").append(pastable_word(word));
   }
@@ -64,7 +64,7 @@ struct ConsoleFlags {
   http::ServerOptions listener;
   console::SiteOptions site;
   bool is_quiet;
-  std::vector<std::string> notices{};  // for the operator, at the start
+  std::vector<std::string> notices{};  // messages to print for the operator at startup
 };
 
 // Limits what visitors may browse if the console has a certificate, or if the operator asks for it.

@@ -30,7 +30,7 @@ Result<std::string> table_or_lines(const PrintOptions& options,
   return out;
 }
 
-// "Member ID added to cluster ID", with both ids as wide as the widest.
+// Returns "Member ID added to cluster ID", with both ids padded to 16 columns.
 std::string member_line(std::uint64_t member, std::string_view what,
                         const etcdserverpb::ResponseHeader& header) {
   const auto wide = [](std::uint64_t id) {
@@ -58,8 +58,8 @@ std::string server_text(const etcdserverpb::StatusResponse& status) {
   return server.empty() ? status.version() : printable(server);
 }
 
-// The level of the server at an endpoint, and that of its cluster as the server knows it;
-// kUnknownLevel if it does not say.
+// The format levels (kvcore/replica/LEVELS.md) that a server reports for itself and for its
+// cluster, or kUnknownLevel if it reports none.
 struct EndpointLevels {
   Level own = kUnknownLevel;
   Level cluster = kUnknownLevel;
@@ -94,8 +94,8 @@ std::string endpoint_fields(const EndpointStatus& one, EndpointLevels levels) {
   return out + "\n";
 }
 
-// Scripts count the columns of the simple format, so only the table has the bytes in use and, if
-// any server states one, the levels.
+// Only the table format shows the bytes in use and the levels, because scripts rely on the number
+// of columns in the simple format.
 Result<std::string> endpoint_rows(const PrintOptions& options,
                                   const std::vector<EndpointStatus>& all) {
   const bool is_table = options.format == Format::table;

@@ -8,16 +8,15 @@
 
 namespace conclave::cli {
 
-// Text forms that etcdctl takes from Go's libraries, so that scripts which read its output can read
-// ours.
+// These functions imitate Go's formatting, so that scripts for etcdctl can parse our output.
 
-// A string within double quotes with Go's escapes (%q): what is not printable UTF-8 as \xNN.
+// Quotes `text` like Go's %q. Bytes that are not printable UTF-8 become \xNN.
 std::string go_quoted(std::string_view text);
-// "\x61\x62"
+// Escapes every byte, so that "ab" becomes "\x61\x62".
 std::string hex_bytes(std::string_view bytes);
 // A lease's id as `conclave lease` takes it and etcdctl writes it.
 std::string lease_text(std::int64_t lease);
-// "20 kB", "1.5 MB": thousands, one decimal below ten.
+// Returns a size such as "20 kB" or "1.5 MB", in powers of 1,000, with one decimal below ten.
 std::string human_size(std::uint64_t bytes);
 
 // Adds a detail, such as an age, to a line of status. If the line goes on to advise a command, the

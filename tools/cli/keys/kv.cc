@@ -89,7 +89,7 @@ constexpr Verb kCompactionVerbs[] = {
 }  // namespace
 
 std::span<const Verb> kv_and_txn_verbs() {
-  // These rows stand beside the requests, since the lines of a transaction have the same flags.
+  // put, get and del are described in requests.cc, because transaction scripts use their flags too.
   const auto row = [](std::string_view name, int (*run)(const Arguments&)) {
     Verb verb = *std::ranges::find(kv_verbs(), name, &Verb::name);
     verb.run = run;

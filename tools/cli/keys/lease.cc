@@ -68,7 +68,7 @@ int run_lease_keep_alive(const Arguments& arguments) {
   auto client = connect(arguments);
   if (!client) return fail(client.error());
   const bool once = arguments.get(kKeepAliveOnceFlag);
-  std::optional<int> status;  // of printing the last renewal
+  std::optional<int> status;  // the exit status from printing the last renewal
   const Result<void> kept = client::keep_alive(
       *client, *lease, arguments.get(kCommandTimeoutFlag), [&](const Renewal& renewal) {
         status = print(formatted(*options, reply_of(*lease, renewal)));

@@ -78,15 +78,15 @@ WatchResponse reply_of(const WatchNotice& notice) {
   return reply;
 }
 
-// Waits for the first notice, with which the store confirms the watch. Until then an unreachable
-// store is an error; afterwards the watch waits for its return.
+// Waits until the store confirms the watch. Before that, an unreachable cluster is an error.
+// Afterwards, the watch waits through outages.
 Result<void> wait_until_confirmed(Client& client, Watcher& watcher, const WatchFlags& flags,
                                   const std::stop_token& stop) {
   const auto confirmed = watcher.next(stop, flags.confirmation_timeout);
   if (confirmed || confirmed.error().code != Errc::timed_out) {
     return confirmed ? Result<void>() : confirmed.error();
   }
-  // A watch that gets no answer has no error to report; a read returns one.
+  // The watch has only timed out. Try a read, whose error says why the cluster does not respond.
   const auto read = client.get(Get{.key = flags.request.key, .count_only = true},
                                {.timeout = std::chrono::milliseconds(100)});
   if (!read) return read.error();

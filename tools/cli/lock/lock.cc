@@ -34,7 +34,7 @@ constexpr BooleanFlag kBreakForceFlag{"force"};
 constexpr TextFlag kRenewFlag{"renew", ValueKind::word};
 constexpr TextFlag kDowngradeFlag{"downgrade", ValueKind::word};
 
-// The flags of `lock` and `unlock`, but for those that supervisor_options() reads.
+// The flags of `lock` and `unlock`, except those that supervisor_options() reads.
 struct LockFlags {
   enum class Action : std::uint8_t { hold, detach, list, break_lock, renew, downgrade, unlock };
   Action action = Action::hold;
@@ -96,7 +96,7 @@ Result<LockFlags> lock_flags(const Arguments& arguments) {
   if (!arguments.has(kAlsoFlag)) return flags;
   const std::string also = arguments.get(kAlsoFlag);
   for (const std::string_view name : items_of(also, ',')) {
-    // It may be a variable that is not set.
+    // An empty name usually comes from an unset shell variable.
     if (name.empty()) return wrong("--also has an empty name");
     if (!std::ranges::contains(names, name)) names.emplace_back(name);
     if (names.size() > 32) return wrong("at most 32 locks can be taken at once");

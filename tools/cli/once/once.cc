@@ -23,7 +23,7 @@ constexpr BooleanFlag kStandbyFlag{"standby"};
 constexpr NumberFlag kAttemptsFlag{"attempts"};
 constexpr BooleanFlag kRetireFlag{"retire"};
 
-// The flags of `once`, but for those that supervisor_options() reads.
+// The flags of `once`, except those that supervisor_options() reads.
 struct OnceFlags {
   std::string name{};  // empty only for --list
   bool lists = false;
@@ -32,7 +32,7 @@ struct OnceFlags {
   OnceOptions job{};
 };
 
-// Arguments may hold a password, so the digest is too short to identify them.
+// The digest is deliberately short, so that it cannot reveal a password in the arguments.
 std::string command_digest(const std::vector<std::string>& command, const std::string& label) {
   std::string words;
   for (const std::string& word : command) words += word + '\0';
@@ -56,7 +56,7 @@ Result<OnceFlags> once_flags(const Arguments& arguments) {
   OnceOptions options{.every = arguments.get(kEveryFlag),
                       .standby = arguments.get(kStandbyFlag),
                       .label = label.empty() ? arguments.command.front() : label,
-                      // A start that waits through an outage still belongs to this tick.
+                      // Take the time now, so that waiting out an outage keeps the same period.
                       .asked_at = std::chrono::system_clock::now(),
                       .command_digest = command_digest(arguments.command, label)};
   if (arguments.has(kAttemptsFlag)) {

@@ -20,7 +20,6 @@ namespace {
 using namespace std::chrono_literals;
 using View = std::shared_ptr<const DirectoryView>;
 
-// The flags of `discover` and `services`.
 struct DirectoryQuery {
   DirectoryOptions options{};  // without a service for `services`
   std::string format{};
@@ -53,8 +52,8 @@ Result<DirectoryQuery> directory_query(const Arguments& arguments) {
   return query;
 }
 
-// Prints the directory each time its text changes, and says on stderr when the store cannot be
-// reached and when it can again. In JSON, the latter is also printed as a line.
+// Prints the directory whenever it changes. Reports the start and end of an outage on stderr, and
+// in JSON also with an extra line of output.
 int follow(const Directory& directory, View seen, const DirectoryQuery& query,
            OutageReport outages) {
   std::string printed = query.text_of(*seen, directory.status()).value();
@@ -86,7 +85,7 @@ int run_discover(const Arguments& arguments) {
   const std::string& service = options.service;
   const bool shows_one_service = !service.empty() && !query->watches;
   registry::MissingAddresses missing;
-  // The bridges list no tags or zones, by which a selector could choose.
+  // Show missing instances only without a selector, because bridges do not report tags or zones.
   if (shows_one_service && status.live && options.selector == InstanceSelector()) {
     missing = registry::still_missing(registry::read_bridge_reports(*client).missing[service],
                                       *view->service(service));

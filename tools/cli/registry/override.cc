@@ -23,7 +23,6 @@ constexpr NumberFlag kOverrideWeightFlag{"weight"};
 constexpr TextFlag kOverrideReasonFlag{"reason"};
 constexpr BooleanFlag kClearFlag{"clear"};
 
-// The flags of `override`.
 struct OverrideRequest {
   std::optional<std::string> host{};  // nullopt: one instance, which the next two fields name
   std::string service{};

@@ -42,7 +42,7 @@ Result<void> issue_client(setup::IssuingOptions options, const Arguments& argume
     return permissions_for(lines, key_namespace).value();
   };
   if (arguments.has(kNamespaceFlag)) options.key_namespace = arguments.get(kNamespaceFlag);
-  // The variable may be set for the administrator's own work.
+  // Only the flag moves a client. CONCLAVE_NAMESPACE may be set for the administrator's own work.
   options.changes_namespace = arguments.origin(kNamespaceFlag) == dashed(kNamespaceFlag);
   options.enables_authentication = arguments.get(kEnableAuthFlag);
   options.is_crl_installed = arguments.get(kCrlInstalledFlag);

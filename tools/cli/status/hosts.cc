@@ -20,7 +20,7 @@ const char* kind_of(const HostRecord& record) {
       std::to_underlying(record.kind));
 }
 
-// The service, election or rollout, or the word for the cluster.
+// Returns the name of a service, election or rollout, or "cluster" if `name` is empty.
 std::string item_of(const std::string& name) {
   return name.empty() ? "cluster" : printable(name);
 }

@@ -25,7 +25,7 @@ namespace {
 constexpr TextFlag kSilenceDurationFlag{"duration", ValueKind::word};
 constexpr TextFlag kSilenceReasonFlag{"reason"};
 
-// The operands may be incomplete.
+// Parses TYPE NAME KIND into a problem's id. Missing operands are left empty.
 Result<console::ProblemId> problem_named(std::vector<std::string> operands) {
   if (operands.empty()) return console::ProblemId();
   operands.resize(3);
@@ -41,7 +41,7 @@ Result<console::ProblemId> problem_named(std::vector<std::string> operands) {
 std::string problem_choices(const console::Model& model, const console::ProblemId& typed) {
   constexpr std::size_t kChoicesMax = 20;
   std::vector<std::string> all;
-  std::vector<std::string> silenced;  // These come last, so that they crowd out no other.
+  std::vector<std::string> silenced;  // listed last, so that they do not displace the others
   std::vector<std::string> of_item;
   for (const auto& [id, subjects] : console::problems_in(model.cache.findings())) {
     (model.cache.state().silences.contains(id) ? silenced : all).push_back(problem_text(id));
@@ -56,7 +56,7 @@ std::string problem_choices(const console::Model& model, const console::ProblemI
   return "conclave status with the same user and flags shows no problem that can be silenced";
 }
 
-// USER@HOST, with the user's name in the cluster, or else on this machine.
+// USER@HOST, with the user's name in the cluster, or else on this host.
 std::string silence_author(const Client& client) {
   std::string user = console::user_name_of(client);
   if (user.empty()) {

@@ -9,7 +9,7 @@ namespace conclave::cli {
 std::string problem_text(const console::ProblemId& id) {
   std::vector<std::string> words = id.words();
   for (std::string& word : words) word = shell_word(printable(word));
-  // Anybody who may write can choose a name, which must not become a flag of the command.
+  // A name from the store is untrusted, and must not become a flag if it begins with a dash.
   return (id.name.starts_with('-') ? "-- " : "") + joined(words, " ");
 }
 

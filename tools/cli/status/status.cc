@@ -38,7 +38,7 @@ using console::Section;
 
 constexpr BooleanFlag kAllFlag{"all"};
 
-// As monitoring plugins say "critical".
+// The exit status that monitoring plugins use for "critical".
 constexpr int kNeedsAttention = 2;
 constexpr std::size_t kLinesWithoutTerminal = 40;
 constexpr std::size_t kNameColumnMax = 28;
@@ -75,7 +75,7 @@ struct StatusPart {
   std::vector<std::pair<std::string, std::string>> rows{};
   std::size_t shown = 0;
   bool is_alarming = false;      // the heading tells of a problem
-  std::size_t problem_rows = 0;  // so many of the first rows have a problem
+  std::size_t problem_rows = 0;  // how many rows have a problem; they come first
 };
 
 std::string for_how_long(std::int64_t since_ms, std::int64_t now_ms) {
@@ -213,8 +213,8 @@ StatusPart section_part(const Model& model, Section section, std::int64_t now_ms
   return part;
 }
 
-// The problems, which are the first rows of the second part, get their lines before anything else.
-// The rest is given out in turns, two at a time to the members and the notes.
+// Distributes the screen's `lines` among the parts. The problems, at the top of parts[1], come
+// first. The rest is dealt round-robin, with a double share for the members and the notes.
 void share_lines(std::vector<StatusPart>& parts, std::size_t problems, std::size_t lines) {
   constexpr std::size_t kLeastHeadings = 3;
   std::size_t used = 0;
@@ -239,14 +239,13 @@ void share_lines(std::vector<StatusPart>& parts, std::size_t problems, std::size
   }
 }
 
-// What `conclave status` prints for people, in at most `lines` lines, but four at least; 0: all of
-// it.
+// Formats the text of `conclave status` in at most max(`lines`, 4) lines. 0 means no limit.
 std::string status_text(const StatusFlags& flags, const Model& model, std::int64_t now_ms,
                         std::size_t lines) {
   const bool has_prefixes = !flags.source.scope.prefixes.empty();
   std::vector<StatusPart> parts{cluster_part(model, now_ms, has_prefixes)};
   if (!flags.key_namespace.empty()) parts.front().heading += "; namespace " + flags.key_namespace;
-  // A store that cannot be read is a problem, and its members may tell why.
+  // Show the findings even if the store cannot be read, because the members may report the cause.
   if (model.is_loaded || model.error()) parts.push_back(attention_part(model, now_ms));
   if (model.is_loaded) {
     if (std::string hint = silence_hint(model, flags.source.expected); !hint.empty())
@@ -308,8 +307,8 @@ Json status_of_item(const console::Items::value_type& item) {
   return with_fields(Json::object().add("name", item.first), item.second.fields);
 }
 
-// The status as one line of JSON. It has times and no ages, so it stays the same while nothing
-// happens.
+// Formats the status as one line of JSON. It has timestamps instead of ages, so that the line
+// changes only when the state does.
 std::string status_json(const StatusFlags& flags, const console::Model& model) {
   const console::StoreState& now = model.cache.state();
   Json out = Json::object().add("available", !now.error);
@@ -340,12 +339,12 @@ std::string status_output(const StatusFlags& flags, const console::Model& model,
 int print_status_changes(const StatusFlags& flags, Client& client, const std::stop_token& stop) {
   std::string shown;
   const auto format = [&](const console::Model& model) -> std::string {
-    // Ages count as a change only on a terminal. At the time 0 they are all the same.
+    // Only a terminal is updated when just the ages change. Passing the time 0 freezes the ages.
     const std::int64_t now_ms = session::wall_clock_ms();
     std::string text = status_output(flags, model, flags.redraws ? now_ms : 0);
     if (text == shown) return "";
     shown = std::move(text);
-    // Long lines are cut, so that the top stays on the screen.
+    // Turn line wrapping off, so that the top of the status stays on the screen.
     if (flags.redraws) return "\x1b[H\x1b[J\x1b[?7l" + shown + "\x1b[?7h";
     return status_output(flags, model, now_ms);
   };
@@ -370,7 +369,7 @@ int run_status(const Arguments& arguments) {
   const int status = print(status_output(*flags, model, session::wall_clock_ms()));
   if (status != 0) return status;
   if (const auto& error = model.error()) return fail(of_store(*error));
-  // A check that can see nothing must not pass.
+  // A user who may read no key would miss every problem, so do not report success.
   return model.cache.problems() == 0 && !model.rights.reads.empty() ? 0 : kNeedsAttention;
 }
 

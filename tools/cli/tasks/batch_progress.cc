@@ -47,7 +47,7 @@ std::string progress_line(const TaskQueueStatus& status, std::optional<Duration>
                       : formatted("done: unknown, {} waiting", TaskQueueRecord{status}.waiting());
   text += formatted(", {} running, {} failed", status.running, status.failed);
   if (status.retrying > 0) text += formatted(", {} retrying", status.retrying);
-  // The pauses before retries say nothing about how long those will take.
+  // Show no estimate if only retries remain, because their delays make the rate meaningless.
   if (left && status.waiting + status.running > 0)
     text += ", about " + duration_text(*left) + " left";
   return status.finished ? progress.line(text, columns) : text;
@@ -60,7 +60,7 @@ std::string batch_summary(const TaskQueueStatus& status, Duration waited) {
 }
 
 std::string suspect_host(const std::vector<TaskInfo>& failed) {
-  // One or two failures say nothing about a machine.
+  // One or two failures are too few to suspect a host.
   constexpr std::size_t kFewest = 3;
   std::map<std::string, std::size_t> failures;
   for (const TaskInfo& task : failed) ++failures[task.worker.host];

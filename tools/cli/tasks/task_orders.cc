@@ -113,8 +113,8 @@ Result<std::string> show_task(const Arguments& arguments) {
                : detail_field("id:", id) + detail_field("state:", kDoneState);
 }
 
-// Runs `order` on the queue that the first operand names. A mistyped name must not pass unnoticed,
-// but some orders make sense before the first task.
+// Runs `order` on the queue that the first operand names. A missing queue is an error, to catch
+// typos, unless `may_create` is set for commands that make sense before the first task.
 int order_task_queue(const Arguments& arguments, bool may_create,
                      const std::function<int(const TaskQueue&)>& order) {
   auto client = connect(arguments);
@@ -136,7 +136,7 @@ int print_task_count(const char* verb, const Result<std::int64_t>& count) {
   return count ? print(verb + counted_tasks(*count) + "\n") : fail(count.error());
 }
 
-// Goes on after an id that is missing or in the wrong state.
+// Runs `order` for each id operand. A missing task, or one in the wrong state, does not stop it.
 int order_each_task(const Arguments& arguments, const char* verb,
                     const std::function<Result<void>(const std::string&)>& order) {
   std::int64_t count = 0;

@@ -45,7 +45,7 @@ constexpr std::int64_t kOtherFiles = 64;
 int run_tasks_add(const Arguments& arguments) {
   const Result<bool> json = wants_json(arguments, "tasks add");
   if (!json) return fail(json.error());
-  // A password may come from standard input too, and is its first line then.
+  // Do this before reading the tasks, because the first line of stdin may be the password.
   auto options = client_options(arguments);
   if (!options) return fail(options.error());
   std::vector<NewTask> tasks;
@@ -63,7 +63,7 @@ int run_tasks_add(const Arguments& arguments) {
   auto client = Client::connect(*std::move(options));
   if (!client) return fail(client.error());
   const TaskQueue queue(*client, arguments.operands.front());
-  // An empty batch is a batch too, for which `work` and `wait` must find a queue.
+  // Create the queue even for an empty list, so that `work` and `wait` find it.
   if (const auto status = tasks.empty() ? queue.status() : TaskQueueStatus{.exists = true};
       !status || !status->exists) {
     const Result<void> created = status ? queue.resume() : status.error();
@@ -144,7 +144,7 @@ class BatchDisplay {
       say(printable(name_ + " " + summarize(name_, {status}).findings.front().text));
       return static_cast<int>(ExitStatus::failed);
     }
-    // Workers that start together with this command get a moment.
+    // Report an obstacle only on the third reading, since workers may still be starting.
     const std::string obstacle = status.paused                            ? "is paused"
                                  : TaskQueueRecord{status}.lacks_worker() ? "has no worker"
                                                                           : "";
@@ -161,7 +161,7 @@ class BatchDisplay {
   Instant began_at_ = BootClock::now();
   BatchEstimate estimate_;
   std::string obstacle_;
-  std::int64_t readings_ = 0;  // that have confirmed the obstacle
+  std::int64_t readings_ = 0;  // how many further readings have shown `obstacle_`
 };
 
 int run_tasks_wait(const Arguments& arguments) {

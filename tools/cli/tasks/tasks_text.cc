@@ -53,14 +53,14 @@ Result<void> append_task(std::vector<NewTask>& tasks, std::string_view id,
   return tasks::check_task(tasks.emplace_back(NewTask{std::string(id), std::string(payload)}));
 }
 
-// Whether a spreadsheet has quoted the cell, because it has a line end or a quote. A string of JSON
-// has no such quotes without a backslash.
+// Whether a spreadsheet has quoted the cell because it contains a line end or a quote. A JSON
+// string does not match, because it escapes its quotes with a backslash.
 bool is_quoted_cell(std::string_view cell) {
   return cell.starts_with('"') && !cell.contains("\\\"") &&
          (std::ranges::count(cell, '"') % 2 == 1 || cell.find("\"\"", 1) != cell.npos);
 }
 
-// Why the line may mean another task than it would give. Empty: it is clear.
+// Returns why the line may not give the task that the user intended, or "" if it is unambiguous.
 std::string doubt_about_task(std::string_view line, std::string_view id, bool is_first) {
   if (const auto plain = warning_about(ValueKind::exclusive_name, id, "the id"); !plain)
     return plain.error().message;
@@ -73,8 +73,8 @@ std::string doubt_about_task(std::string_view line, std::string_view id, bool is
   return is_header || is_remark ? "this may be a header or a comment; remove it" : "";
 }
 
-// A name such as "Doe, J." has a blank after its comma. Paths, URLs with a query and JSON are
-// known by what follows their last comma.
+// Whether the id looks like a CSV row. Names such as "Doe, J.", paths, URLs with a query and JSON
+// do not count. They are recognized by the text after their last comma.
 bool may_be_csv_row(const NewTask& task) {
   const std::string& id = task.id;
   const std::size_t at = id.find_last_of(",;");
@@ -92,14 +92,14 @@ std::string task_state_name(TaskState state) {
 Result<std::vector<NewTask>> tasks_in_lines(std::string_view bytes) {
   const bool is_utf16 = bytes.starts_with("\xff\xfe") || bytes.starts_with("\xfe\xff");
   const std::string text = is_utf16 ? saved_text(bytes) : std::string(bytes);
-  // Beside line feeds, a lone CR is a part of a payload.
+  // CR ends a line only if the text has no LF. Otherwise a lone CR belongs to a payload.
   const char line_end = !text.contains('\n') ? '\r' : '\n';
   std::vector<NewTask> tasks;
   std::size_t number = 0;
   std::size_t first_number = 0;
   for (std::string_view rest = text; !rest.empty();) {
     ++number;
-    // Lists that were joined have a byte order mark in the middle.
+    // as_line() strips a byte order mark from every line, because files may have been concatenated.
     const std::string_view line = as_line(take_until(rest, line_end));
     if (without_padding(trimmed(line)).empty()) continue;
     if (tasks.empty()) first_number = number;

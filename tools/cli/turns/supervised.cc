@@ -13,12 +13,11 @@
 namespace conclave::cli {
 namespace {
 
-// Longer than any use needs, but short enough not to overflow times in the store or on this
-// machine.
+// This limit keeps time values from overflowing, both in the store and on this host.
 constexpr std::chrono::hours kTtlMax(8760);
 
-// COMMAND leads a process group, so setsid forks and exits at once. With --wait it does not, and
-// with --fork the user has asked for that.
+// Detects `setsid` without --wait or --fork. COMMAND leads a process group, so a plain setsid forks
+// and exits at once, which the user does not expect.
 bool is_bare_setsid(const std::vector<std::string>& command) {
   if (command.empty() || !("/" + command.front()).ends_with("/setsid")) return false;
   for (const std::string& word : command | std::views::drop(1)) {
@@ -58,7 +57,7 @@ Result<runner::SupervisorOptions> supervisor_options(const Arguments& arguments)
   options.guard.leave_running = given(kLeaveRunningFlag) && arguments.get(kLeaveRunningFlag);
   if (!options.guard.leave_running && is_bare_setsid(arguments.command))
     return usage_error("setsid would report success even if its program fails; write setsid -w");
-  // `register` holds no lock, and would keep a server that has exited in the registry.
+  // Wait for leftover processes, except in `register`, where that would keep a dead server listed.
   if (arguments.takes(kLeaveRunningFlag)) {
     options.guard.linger_after_success = KillSchedule::kTailLinger;
     options.guard.linger_after_failure = KillSchedule::kTailLinger;

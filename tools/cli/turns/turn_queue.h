@@ -12,7 +12,7 @@ namespace conclave::cli {
 Result<etcdserverpb::RangeResponse> read_key(Client& client, const std::string& key,
                                              std::int64_t revision = 0);
 
-// Reads --timeout and --quiet of a command that takes a hold away.
+// Reads --timeout and --quiet for a command that evicts a holder.
 BreakOptions break_options(const Arguments& arguments, bool force);
 
 // Evicts the holder of a lock or leadership, provided that its fencing token is `fence`. Returns

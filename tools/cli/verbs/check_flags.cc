@@ -42,7 +42,7 @@ Result<runner::CheckOptions::Pace> check_pace_of(const Arguments& arguments) {
                                     arguments.get(kCheckIntervalFlag)};
 }
 
-// A flag without effect would let the user believe that more is checked than is.
+// Rejects --check-* flags that no check uses, because the user would believe that they apply.
 Result<void> refuse_flags_without_effect(const Arguments& arguments,
                                          const std::vector<runner::CheckTarget>& checks) {
   bool has_http = false;
@@ -98,7 +98,7 @@ bool names_a_program(const std::string& word) {
   return false;
 }
 
-// What looks like an address of an unknown kind is a shell line if it can succeed as one.
+// Whether --check is a URL. Text with an unknown scheme is a shell line if it could succeed as one.
 bool is_check_address(std::string_view text) {
   if (!ProbeTarget::is_address(text)) return false;
   text = trimmed(text);
@@ -122,7 +122,7 @@ Result<runner::CheckTarget> check_target_of(const Arguments& arguments, const st
     if (!target) return target.error();
     return runner::CheckTarget(*std::move(target));
   }
-  // Blanks, as from "$PROGRAM $FLAGS", would be a shell line that always succeeds.
+  // Reject a blank value, as from unset "$PROGRAM $FLAGS", because it would always succeed.
   if (trimmed(what).empty()) {
     return wrong_check_flag(kCheckFlag,
                             " takes an address, as http://HOST:PORT/PATH, or a shell line");

@@ -42,10 +42,10 @@ constexpr const char* kLoginAdvice = "; authentication is on, so log in (--user)
 constexpr const char* kNoServerAdvice =
     "start a server with conclaved, or name another with --endpoints or CONCLAVE_ENDPOINTS";
 
-// Recipes and bridges report their trouble as lines for people, which have no reason any more. So
-// the client tells us why its requests fail, and the next line gets the advice.
+// Recipes and bridges report errors as plain text, without an Error::reason. So the client's
+// callback records here why requests fail, and the next printed line gets the matching advice.
 struct Advice {
-  const Arguments* command = nullptr;  // whose rights a refusal names
+  const Arguments* command = nullptr;  // used to tell which permissions the user lacks
   std::string settings_hint;           // why the command may be asking the wrong store
   std::shared_ptr<runner::UnreachableNotice> unreachable_notice;  // null if the user gets none
   std::atomic<bool> may_be_wrong_store = false;
@@ -67,7 +67,7 @@ bool points_to_wrong_store(const Error& error) {
 
 void note_failed_request(const Error& error) {
   if (points_to_wrong_store(error)) advice().may_be_wrong_store = true;
-  // A recipe may have given up on the request sooner, and have reported that in its only line.
+  // A recipe may already have printed its only line about this request, so add the advice now.
   const std::string more = advice().has_said_line ? take_explanation("") : "";
   if (!more.empty()) remark(more);
   const std::lock_guard lock(advice().mutex);
@@ -75,13 +75,13 @@ void note_failed_request(const Error& error) {
   if (error.reason == ErrorReason::missing_right) advice().refusal = error;
 }
 
-// The next line after such an error may be about something else, such as the end of the trouble.
+// Whether `line` quotes the last login_required error. Other lines must not get the login advice.
 bool quotes_login_demand(const std::string& line) {
   const std::lock_guard lock(advice().mutex);
   return !advice().login_demand.empty() && line.ends_with(advice().login_demand);
 }
 
-// A command that keeps trying, such as `register`, only quotes the refusal in a line.
+// Returns advice on permissions if `line` quotes a denial. Commands that retry never call fail().
 std::string permissions_to_explain(const std::string& line) {
   const std::lock_guard lock(advice().mutex);
   const Error& refusal = advice().refusal;
@@ -92,7 +92,7 @@ std::string permissions_to_explain(const std::string& line) {
 
 bool can_be_read_again(const std::string& path) {
   const Result<FilePlace> place = find_place(path);
-  // After a change of user, the password may have come from the copy of another process's file.
+  // After su or sudo, the file in /proc is unreadable, and the password came from its shared copy.
   const bool is_out_of_reach = path.starts_with("/proc/") && ::access(path.c_str(), R_OK) != 0;
   return path != "-" && place && !place->in_place && !is_out_of_reach;
 }
@@ -132,7 +132,7 @@ void explain_failures_with(std::string unread_variables) {
 }
 
 void comment_on_connecting(const Arguments& arguments) {
-  // A refusal that `mirror` meets may come from the other cluster.
+  // Give no advice on permissions for `mirror`, whose errors may come from the other cluster.
   if (arguments.verb->name != "mirror") advice().command = &arguments;
   if (advice().settings_hint.empty() && arguments.takes(kEndpointsFlag) &&
       !arguments.has(kEndpointsFlag) && ::access("/etc/conclave/member.pem", F_OK) == 0) {
@@ -140,12 +140,12 @@ void comment_on_connecting(const Arguments& arguments) {
         "this machine is a member, but has no client's settings; load admin.env, which your "
         "workstation has, or connect this machine with conclave setup client";
   }
-  // Under cron every line becomes a mail, even if the cluster is back in time for the run.
+  // Report slow connections only on a terminal. Under cron, every line would become an email.
   if (::isatty(STDERR_FILENO) != 1) return;
   if (arguments.takes(kQuietFlag) && arguments.get(kQuietFlag)) return;
   advice().unreachable_notice = std::make_shared<runner::UnreachableNotice>(
       arguments.get(kEndpointsFlag), [](const std::string& line) {
-        // A verb that has printed a line without having a connection has reported the trouble.
+        // If the verb has already printed a line while unconnected, that line reported the outage.
         if (!advice().has_said_line) try_to_tell("conclave: " + line);
       });
 }
@@ -255,7 +255,7 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
   advice().has_said_line = false;
   if (const auto notice = advice().unreachable_notice) {
     options.on_event = [notice](const ClientEvent& event) { notice->observe(event); };
-    // Other verbs may run a check or a hook first, so their second begins with their first failure.
+    // Other verbs may run a check or a hook first, so their timer starts at their first failure.
     const std::string_view verb = arguments.verb->name;
     if (verb == "lock" || verb == "semaphore" || verb == "once") notice->start_timer();
   }
@@ -286,15 +286,15 @@ void set_login(const Arguments& arguments, TextFlag user, TextFlag file, ClientO
 
 std::vector<std::pair<std::string, std::string>> connection_variables(const Arguments& arguments) {
   std::vector<std::pair<std::string, std::string>> variables;
-  // The command reads the settings file by itself, unless it names another cluster.
+  // Do not export values from the settings file, because a child `conclave` reads that file itself.
   const auto is_given = [&](FlagId flag) {
     return arguments.has(flag) && !arguments.is_from_settings_file(flag);
   };
   for (const FlagId flag : std::array<FlagId, 3>{kEndpointsFlag, kDialTimeoutFlag, kUserFlag}) {
     if (is_given(flag)) variables.emplace_back(variable_of(flag), arguments.raw_text(flag));
   }
-  // A password from a file or a pipe stays out of the environment. The variable that is not used is
-  // set to nothing, in case the command would inherit it.
+  // A password from a file or a pipe stays out of the environment. The other password variable is
+  // set to "", so that the command does not inherit a conflicting value.
   std::vector<TextFlag> files{kCacertFlag, kCertFlag, kKeyFlag};
   if (is_given(kPasswordFileFlag)) {
     variables.emplace_back(variable_of(kPasswordFlag), "");

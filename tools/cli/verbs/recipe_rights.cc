@@ -28,13 +28,12 @@ using setup::Right;
 // Stands for an operand that a line of --for leaves out.
 constexpr char kOmittedOperand[] = "OMITTED:1";
 
-// Collects the rights of one command.
+// Collects the permissions that one command needs.
 struct Needs {
   const Arguments& command;
   std::vector<Right> rights{};
   bool lacks_name = false;
 
-  // The first operand.
   std::string name() {
     lacks_name = command.operands.empty() || command.operands.front().empty() ||
                  command.operands.front() == kOmittedOperand;
@@ -86,9 +85,9 @@ void needs_of_election(Needs& needs) {
     needs.use(registry::service_prefix(needs.command.get(kRegisterFlag) + suffix));
 }
 
-// A host gets no right to write the plan, which has the version that all other hosts install. It
-// reads the services for --keep-up and --drain, and drains with the rights of `register` and
-// `elect`.
+// A host may not write the plan, because the plan sets the version that all hosts install. A host
+// reads the services for --keep-up and --drain. For draining, it uses the permissions that it was
+// granted for `register` and `elect`.
 void needs_of_host(Needs& needs, const std::string& plan) {
   const rollout::Keys keys(plan);
   needs.read(keys.root);
@@ -202,7 +201,7 @@ Result<Arguments> parse_loosely(std::vector<std::string> words) {
   for (int omitted = 0; !as_given && omitted < 3; ++omitted) {
     words.emplace_back(kOmittedOperand);
     Result<Arguments> completed = parse_arguments(words, all_verbs(), none);
-    // Otherwise the word has become the value of a flag that had none.
+    // Accept the placeholder only as an operand, and not as the missing value of a flag.
     if (completed && std::ranges::count(completed->operands, kOmittedOperand) > omitted)
       return completed;
   }
@@ -246,11 +245,11 @@ Error with_grants(Error error, const char* who, const std::vector<Right>& rights
         .append("conclave role grant-permission ROLE ")
         .append(right.within(key_namespace).text());
   }
-  // The reason is left out, so that nobody adds more advice.
+  // Drop Error::reason, so that callers do not add the advice again.
   return {error.code, error.message};
 }
 
-// Returns the command that gives a machine from `conclave setup` the rights for `command`, or "".
+// Returns the `setup client` command that grants this host the permissions for `command`, or "".
 std::string setup_line_for(const Arguments& command) {
   const std::string name =
       setup::installed_client(command.get(kCacertFlag), command.get(kCertFlag));
@@ -263,7 +262,7 @@ std::string setup_line_for(const Arguments& command) {
   }
   const auto wanted = permissions_of_line(joined(words, " "), "");
   if (!wanted) return "";
-  // Leaves out each word, or flag with its value, that makes no difference to the rights.
+  // Drop each word, or flag with its value, that does not affect the permissions.
   for (auto at = std::ssize(words) - 1; at > 0; --at) {
     for (const int count : {2, 1}) {
       std::vector<std::string> fewer = words;

@@ -15,7 +15,7 @@ inline constexpr Flag kForRow{
     kForFlag,
     {.help = "grant the permissions for a command, such as 'lock deploy'; may be repeated"}};
 
-// Returns the rights that command lines such as "elect db --register db" need. A line may omit
+// Returns the permissions that command lines such as "elect db --register db" need. A line may omit
 // operands that do not affect its rights. The keys are in `key_namespace`, unless a line has its
 // own --namespace. Errors: invalid_argument, quoting the line.
 Result<std::vector<setup::Right>> permissions_for(const std::vector<std::string>& lines,

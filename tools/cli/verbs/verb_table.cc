@@ -6,7 +6,7 @@
 
 namespace conclave::cli {
 
-// Each of these returns the rows of a table, which stands in one file with the code of its verbs.
+// Each function returns a table of verbs, and is defined in the file that implements those verbs.
 std::span<const Verb> lock_verbs();
 std::span<const Verb> election_verbs();
 std::span<const Verb> once_verbs();

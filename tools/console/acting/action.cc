@@ -24,7 +24,7 @@ constexpr std::array<std::string_view, 25> kActionNames{
     "skip",       "retry",      "release_host", "retire",   "drain",     "set_weight", "clear",
     "drain_host", "clear_host", "silence",      "unsilence"};
 
-// A holder or a leader stays the same while its key exists, whatever it writes there.
+// These actions compare the key's create revision, because a holder may rewrite its key's value.
 bool is_about_turn(const Action& action) {
   return action.kind <= ActionKind::hand_over;
 }
@@ -230,15 +230,15 @@ Result<std::vector<Compare>> guard_of(const Action& action) {
     guard.push_back(is_about_turn(action) ? created_at(keys[i], action.seen[i])
                                           : modified_at(keys[i], action.seen[i]));
   }
-  // Everything that an action is about has a first key, so its absence cannot have been shown.
-  // Only an override outlasts its instance.
+  // The page can only have shown an item whose first key existed. `clear` checks the second key,
+  // because an override may outlive its instance.
   if (action.seen.at(action.kind == ActionKind::clear ? 1 : 0) <= 0) return unguarded;
   return guard;
 }
 
 std::vector<std::string> command_of(const Action& action) {
   const CommandParts parts = command_parts(action);
-  // Anybody who may write can choose a name, which must not become a flag of the command.
+  // A name from the store is untrusted, and must not become a flag if it begins with a dash.
   const auto is_like_flag = [](const std::string& word) { return word.starts_with('-'); };
   const bool are_operands_last = std::ranges::any_of(parts.operands, is_like_flag);
   std::vector<std::string> words = parts.verb;
@@ -252,7 +252,7 @@ std::vector<std::string> command_of(const Action& action) {
   if (action.kind == ActionKind::clear_host) add_flag("--clear", std::nullopt);
   if (action.kind == ActionKind::clear && !action.value.empty()) add_flag("--weight", action.value);
   if (action.kind == ActionKind::silence) {
-    // The console remembers an item that has vanished, but the command has to be told of it.
+    // `silence add` sees a problem of a vanished election or service only with --expect-*.
     if (action.key.ends_with("/no_leader")) add_flag("--expect-elections", parts.operands.at(1));
     if (action.key.ends_with("/no_instance")) add_flag("--expect-services", parts.operands.at(1));
   }

@@ -23,8 +23,8 @@ namespace {
 constexpr std::chrono::seconds kHandOverTimeout(20);
 constexpr std::size_t kComparesInTxn = 128;  // as many as a store takes by default
 
-// Lets a transaction write only while the guard holds. A recipe may write in several steps, so the
-// guard follows the changes that these make themselves.
+// Adds the guard's compares to every transaction that writes. A recipe may write in several steps,
+// so the guard is updated with the revisions of its own writes.
 class GuardedStore final : public PartialStore {
  public:
   GuardedStore(Store& store, std::vector<Compare> guard)
@@ -39,7 +39,7 @@ class GuardedStore final : public PartialStore {
   void lease_info(LeaseId id, bool keys, Instant deadline, Done<LeaseInfo> done) override {
     store_.lease_info(id, keys, deadline, std::move(done));
   }
-  // For timers and breaks. A lease changes nothing until a guarded transaction uses it.
+  // Timers and lock breaks need leases. A grant needs no guard, because it changes no key.
   void grant(Duration ttl, LeaseId id, Instant deadline, Done<Grant> done) override {
     store_.grant(ttl, id, deadline, std::move(done));
   }
@@ -50,7 +50,7 @@ class GuardedStore final : public PartialStore {
 
   void txn(Txn txn, Instant deadline, Done<TxnResult> done) override {
     if (is_read_only(txn)) return store_.txn(std::move(txn), deadline, std::move(done));
-    // Not as a nested transaction: a full etcd would overlook the puts in it.
+    // Only the success branch is guarded. Nesting is no option: a full etcd overlooks nested puts.
     if (!is_read_only(Txn{.failure = txn.failure})) return refuse(std::move(done));
     for (const Compare& compare : *guard_) {
       txn.compares.push_back(compare);
@@ -66,7 +66,7 @@ class GuardedStore final : public PartialStore {
   }
 
  private:
-  // Takes the results of the guard's reads out of the answer. False: the guard has failed.
+  // Removes the guard's reads from the response and updates `guard`. Returns false if it failed.
   static bool take_revisions(std::vector<Compare>& guard, TxnResult& response) {
     for (auto compare = guard.rbegin(); compare != guard.rend(); ++compare) {
       const std::vector<KeyValue>& kvs = std::get<GetResult>(response.results.back()).kvs;
@@ -84,7 +84,7 @@ class GuardedStore final : public PartialStore {
   std::shared_ptr<std::vector<Compare>> guard_;
 };
 
-// Keeps a recipe's transactions instead of sending them, and answers that they have succeeded.
+// Records a recipe's transactions instead of sending them, and reports each as successful.
 class PlanningStore final : public PartialStore {
  public:
   explicit PlanningStore(Store& store) : PartialStore(store.executor()), store_(store) {}
@@ -105,8 +105,8 @@ class PlanningStore final : public PartialStore {
   Store& store_;
 };
 
-// Joins the planned writes and the guard into as few transactions as the store allows. Those for a
-// host with up to 64 instances are one.
+// Merges the planned writes and the guard into as few transactions as the store allows. A host with
+// up to 64 instances needs only one transaction.
 Result<std::vector<Txn>> joined_writes(const Action& action, const std::vector<Compare>& guard,
                                        const std::vector<Txn>& planned) {
   std::map<std::string, const Txn*> writes;
@@ -126,7 +126,7 @@ Result<std::vector<Txn>> joined_writes(const Action& action, const std::vector<C
     add(compare, write ? write.mapped() : nullptr);
   }
   for (const auto& [key, write] : writes) {
-    // The page did not show this instance. So it is drained only if it is stale, not if it is new.
+    // The page did not show this instance, so drain it only if it is still unregistered.
     if (const auto name = registry::parse_key(key); name && action.kind == Action::Kind::drain_host)
       add(modified_at(registry::instance_key(name->service, name->id), 0), nullptr);
     add(write->compares.front(), write);
@@ -134,7 +134,7 @@ Result<std::vector<Txn>> joined_writes(const Action& action, const std::vector<C
   return parts;
 }
 
-// Before anything is written, silence means that nothing was done.
+// Turns a timeout into `unavailable`, because nothing has been written and the outcome is known.
 Error before_writing(const Error& error) {
   return error.code == Errc::timed_out ? Error{Errc::unavailable, error.message, error.reason}
                                        : error;
@@ -158,7 +158,7 @@ Result<void> set_total(Store& store, const Action& action) {
   return Semaphore::set_limit(store, action.name, state->limit);
 }
 
-// Does not wait for the holder. The page shows the break until it has ended.
+// Starts to release a permit, without waiting for its holder. The page shows the progress.
 Result<void> begin_release(Store& store, const Action& action) {
   Result<void> done =
       Semaphore::release_holder(store, action.name, action.target, {.deadline = Instant::min()});
@@ -220,13 +220,13 @@ Result<void> carry_out(Store& store, const Action& action, std::string& warning,
                        const std::stop_token& stop) {
   const Result<std::vector<Compare>> guard = guard_of(action);
   if (!guard) return guard.error();
-  // A recipe that finds nothing to write would not meet the guard.
+  // Check the guard first, because a recipe that finds nothing to write would never evaluate it.
   if (Result<void> holds = check_guard(store, *guard); !holds) return holds;
   // A break has its own guard, and must not fail if the holder leaves between its writes.
   if (action.kind == Action::Kind::break_lock) return call_recipe(store, action, warning, stop);
   const auto guarded = std::make_shared<GuardedStore>(store, *guard);
   Result<void> done = call_recipe(*guarded, action, warning, stop);
-  // The recipe may have left a last task that uses its store.
+  // Keep the store alive until the executor has run any task that the recipe has left pending.
   store.executor().post([guarded] {});
   return done;
 }

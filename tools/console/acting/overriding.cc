@@ -39,8 +39,8 @@ Result<std::vector<InstanceName>> override_host(Store& store, const HostTarget& 
   const auto& [host, instances] = target;
   auto names = decided ? decide_host(store, host, *decided, instances)
                        : undecide_host(store, host, instances);
-  // Clearing also forgets the instances that have vanished. The console can plan only writes with
-  // one compare, which is enough here: an instance that returns meanwhile writes its record again.
+  // Clearing also deletes the records of vanished instances. PlanningStore allows only one compare
+  // per write. That is enough, because an instance that returns rewrites its record.
   for (const InstanceName& name : instances) {
     if (decided || !names) break;
     const std::string key = registry::presence_key(name.service, name.id);

@@ -33,7 +33,7 @@ Result<Silence> add_silence(Store& store, const std::vector<Finding>& findings, 
   }
   silence.until_ms = session::wall_clock_ms() + duration.count();
   Put put = machine::start_timer(id.key(), duration);
-  // The former lease is left to expire. In a mirror's copy, it has other keys too.
+  // Do not revoke an earlier silence's lease. In a mirrored store, other keys share that lease.
   put.prev_kv = false;
   put.value += silence.encode();
   const Result<TxnResult> done = session::commit(store, {.success = {std::move(put)}});

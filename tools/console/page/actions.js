@@ -1,4 +1,4 @@
-// An action asks first. It keeps what the page showed when its button was pressed, whatever comes later.
+// The confirmation dialog for actions. An action uses the state that was shown at the click, and ignores later updates.
 
 import { commandLine } from "./command.js";
 import { draw, h, visible } from "./dom.js";
@@ -43,7 +43,7 @@ function showRefusal(question, refusal, typed) {
   const buttons = [...document.querySelectorAll("button")].filter((one) => one.dataset.subject === subjectOf(question.action));
   const again = buttons.find((one) => one.textContent === question.verb && !one.disabled);
   const title = [...document.querySelectorAll(".card h2 a")].find((one) => one.textContent === visible(question.action.name));
-  // A row of a queue says little without the holders or the leader.
+  // For a row in a queue of waiters, use the whole card, which also shows the holders or the leader.
   const place = (buttons[0] ?? title)?.closest("table:not(.queue) tr, .finding-row, .card, .page");
   /** @type {Iterable<HTMLElement>} */
   const parts = place?.querySelectorAll(`:scope > td:not(.buttons), :scope > header :is(h2, p), .what, .usage, .alert > span,
@@ -86,7 +86,7 @@ function ask(question) {
     if (form.isBusy) return;
     Object.assign(form, { isBusy: true, error: "" });
     show();
-    // Nobody has confirmed a warning that was not shown yet.
+    // If the preview brings a new warning, show it and wait for a second confirmation.
     const wasWarned = form.warning !== "";
     await preview();
     if (form.warning && !wasWarned) {

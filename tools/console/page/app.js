@@ -1,4 +1,4 @@
-// The page's entry: from the address to a view, and from each answer to the screen.
+// The entry point. It maps the URL to a view, and redraws the screen after each response.
 
 import { draw, visible } from "./dom.js";
 import { elections } from "./elections.js";
@@ -35,7 +35,7 @@ function redraw() {
   const isThere = shown && frame?.loaded && isSamePage(shown.route, route);
   draw("app", framed(isThere && VIEWS[route.view](/** @type {never} */ (shown.page), shown.route)));
   state.redrawDialog();
-  // The row of a cell that was chosen in a grid may lie far below it.
+  // Scroll to the chosen item's details, which may be far below the grid that was clicked.
   if (isThere && shown.route.chosen !== revealed) {
     revealed = shown.route.chosen;
     document.querySelector(".card:has(.chosen), .card.key")?.scrollIntoView({ block: "nearest" });
@@ -73,4 +73,4 @@ addEventListener("keydown", focusSearch);
 // Another tab has logged in or out.
 addEventListener("storage", follow);
 document.addEventListener("visibilitychange", () => (document.hidden || state.pausedAt ? stopFollowing() : follow()));
-setInterval(() => document.hidden || redraw(), 1000); // for the ages
+setInterval(() => document.hidden || redraw(), 1000); // keeps the displayed ages current

@@ -1,10 +1,10 @@
-// What lies on a time axis.
+// Charts and timelines.
 
 import { h } from "./dom.js";
 import { now } from "./state.js";
 import { moment, tick } from "./text.js";
 
-// Samples come every 10 s. A longer silence is an outage. No line crosses it, or an unknown value.
+// Samples come every 10 s, so a longer gap is an outage. The line breaks at gaps and at unknown values.
 const GAP_MS = 25000;
 
 /** @param {number} from @param {number} to @param {number} marks */

@@ -5,7 +5,7 @@ import { icon } from "./icons.js";
 export function commandLine(command) {
   /** @param {MouseEvent & {currentTarget: HTMLElement}} event */
   const onclick = ({ currentTarget }) => {
-    // Without TLS a browser offers no clipboard, and the selection has to do.
+    // Also select the text, because browsers offer no clipboard API without TLS.
     if (currentTarget.previousSibling) getSelection()?.selectAllChildren(currentTarget.previousSibling);
     navigator.clipboard?.writeText(command).catch(() => {});
   };

@@ -32,7 +32,7 @@ export function h(selector, props, ...children) {
   const add = (child) => {
     if (Array.isArray(child)) child.forEach(add);
     else if (typeof child === "object" && child) flat.push(child);
-    // What is left out keeps its place, so that its siblings keep theirs.
+    // A falsy child becomes an empty text node, so that its siblings keep their indexes.
     else flat.push(child || child === 0 ? visible(String(child), tag === "samp" ? "\t\n" : "") : "");
   };
   children.forEach(add);

@@ -22,7 +22,7 @@ function nameAmong(one, all) {
 function candidateRow(election, one) {
   const name = nameAmong(one, everybody(election));
   const head = election.candidates[0];
-  // A namesake may be on the same host, or among the rows that are left out.
+  // Another candidate with this name may be on the same host, or among the omitted rows.
   const isUnique = election.count === everybody(election).length &&
     !election.candidates.some((other) => other !== one && other.value === one.value && other.host === one.host);
   const leads = one === head && election.has_leader;

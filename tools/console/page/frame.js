@@ -1,4 +1,4 @@
-// What stands around every page, and the login.
+// The layout around every page, and the login form.
 
 import { h } from "./dom.js";
 import { icon } from "./icons.js";

@@ -26,7 +26,7 @@ async function fetchVersions(revision, newer) {
     Object.assign(own, answer, { error: "", versions: [...newer, ...answer.versions] });
   } catch (error) {
     own.error = capital(messageOf(error));
-    // So that the next drawing after a pause asks again.
+    // Make the first redraw after 2 s retry the request.
     setTimeout(() => (own.revision = ""), 2000);
   }
   own.isBusy = false;

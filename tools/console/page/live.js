@@ -1,5 +1,4 @@
-// Requests to the console. The open page asks for its data again as soon as it has them, and the
-// answer waits until they have changed.
+// Requests to the console. The open page uses long polling: each response waits until the page's data has changed.
 
 import { remembered, state } from "./state.js";
 
@@ -8,7 +7,7 @@ const session = remembered("session");
 const SILENCE_MS = 15000;
 const CALL_MS = 40000;
 const RETRY_MS = 1000;
-// A store that never rests must not take all of the browser's time.
+// The pause between polls, so that a busy store does not use up the browser's CPU.
 const BREATH_MS = 50;
 
 /** @param {number} ms */
@@ -53,7 +52,7 @@ export async function logIn(user, password) {
 }
 
 export async function logOut() {
-  await call("logout", {}).catch(() => {}); // without its token the session is of no use
+  await call("logout", {}).catch(() => {}); // ignore errors, because we discard the token anyway
   session.set("");
   state.pausedAt = 0;
   follow();
@@ -91,7 +90,7 @@ export async function follow() {
   for (let tag = ""; !signal.aborted; ) {
     try {
       tag = await poll(tag, signal);
-      // A browser has six connections to a host, so hidden tabs give theirs up.
+      // Browsers allow only six connections per host, so hidden tabs stop polling.
       if (state.pausedAt || document.hidden) return;
       await pause(BREATH_MS);
     } catch (error) {

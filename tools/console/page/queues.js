@@ -9,8 +9,8 @@ import { alerts, badge, bar, card, listPage, stacked, table, time, who } from ".
 import { here, state } from "./state.js";
 import { capital, counted, number } from "./text.js";
 
-// The live page has only the first tasks, and the beginning of each reason. More tasks and the whole error of the chosen
-// one are fetched, and again whenever the queue changes.
+// The polled page has only the first tasks, with truncated reasons. More tasks, and the chosen task's full error, are
+// fetched separately whenever the queue changes.
 /** @type {{of?: string, name?: string, id?: string, reason?: string, output?: string, queue?: Queue, trouble?: string}} */
 let details = {};
 
@@ -24,7 +24,7 @@ function detailsOf(live) {
   const own = (details = { ...earlier, of, name, id, trouble: "" });
   call(`task?${new URLSearchParams({ name, id, limit })}`).then((answer) => Object.assign(own, answer), (error) => {
     own.trouble = capital(messageOf(error));
-    // So that the next drawing after a pause asks again.
+    // Make the first redraw after 2 s retry the request.
     setTimeout(() => (own.of = ""), 2000);
   }).then(state.redraw);
   return own;

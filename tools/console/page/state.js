@@ -1,4 +1,4 @@
-// What all parts of the page share: the route, the latest answer, and the way to draw again.
+// State that all modules share: the route, the latest response and the redraw callbacks.
 
 export const state = {
   /** @type {Route} */

@@ -18,7 +18,7 @@ constexpr std::int64_t kNoticeableSpacePercent = 80;
 constexpr std::int64_t kCriticalSpacePercent = 95;
 constexpr std::size_t kFindingBytesMax = 500;
 
-// Only the operator knows which side has the data that matter, so the advice keeps both.
+// Only the operator knows which side has the right data, so advise taking snapshots of both.
 std::string split_text(const MemberState::Split& split) {
   std::string text = "runs with other data than the rest of the cluster";
   if (split.own_revision != 0 && split.cluster_revision != 0) {
@@ -104,7 +104,7 @@ std::vector<summary::Finding> findings_of_quorum(const StoreState& state) {
   return found.findings;
 }
 
-// What is well today, and will stop the cluster or this client one day.
+// Finds conditions that are harmless now, but will eventually stop the cluster or this client.
 std::vector<summary::Finding> findings_of_age(const ClusterState& cluster) {
   // etcd before 3.6 does not tell its quota.
   constexpr std::int64_t kDefaultQuotaBytes = std::int64_t{2} << 30;
@@ -114,7 +114,7 @@ std::vector<summary::Finding> findings_of_age(const ClusterState& cluster) {
       cluster.has_long_history && std::ranges::any_of(cluster.members, [](const MemberState& one) {
         return 4 * one.used_bytes >= (one.quota_bytes > 0 ? one.quota_bytes : kDefaultQuotaBytes);
       });
-  // conclaved compacts by default, so its history is most likely just young.
+  // conclaved compacts by default, so report its history only if the store is filling up.
   if (fills_up || (is_etcd && cluster.was_never_compacted)) {
     found.findings.push_back(
         {fills_up && is_etcd, "uncompacted",
@@ -211,7 +211,7 @@ std::vector<Finding> findings_of(const StoreState& state) {
     for (const auto& [id, address] : missing) all.back().subjects.push_back(id);
   }
   for (const Finding& finding : state.left_drains) add(finding.section, finding.name, finding);
-  // Only notices: the history has no times, so these may have been given up long ago.
+  // These are only notes: revisions have no timestamps, so the shutdown may be old and intended.
   for (const std::string& name : state.vanished.elections) {
     add(Section::elections, name, {false, "no_leader", "has no candidate any more"});
   }

@@ -20,11 +20,11 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr milliseconds kPollInterval(2'000);
-// A right that is taken away shows at the next poll; one that is granted, at a thorough one.
+// A revoked permission is noticed at the next poll, but a new permission only at every fifth.
 constexpr int kPollsUntilThorough = 5;
-// After a longer sleep than this, anything may have happened to the store.
+// If a sleep takes longer than this, the host was probably suspended, so all keys are reread.
 constexpr milliseconds kSleepMax(6'000);
-// Deadlines pass without an event.
+// How often to refresh without events, because a deadline passes without any key changing.
 constexpr milliseconds kClockInterval(100);
 constexpr milliseconds kLeastPause(20);
 constexpr milliseconds kPauseBetweenLoads(500);
@@ -32,7 +32,7 @@ constexpr milliseconds kPauseBetweenLoads(500);
 constexpr milliseconds kPauseWhileLockedOut(15'000);
 constexpr std::chrono::minutes kNamesKept(10);
 constexpr std::int64_t kNamesInPage = 5'000;
-// The page of keys walks all names, so it is told of new ones only this often.
+// The key browser scans all key names, so it is notified of new keys only this often.
 constexpr milliseconds kNamesInterval(120);
 constexpr std::int64_t kSampledMs = 3'600'000;
 constexpr std::int64_t kSampleIntervalMs = 10'000;
@@ -99,7 +99,7 @@ class RangeFollowers {
  private:
   void push(std::size_t index, machine::FollowUpdate update) {
     if (auto* advanced = std::get_if<machine::Advanced>(&update)) {
-      // Other programs' values must not pile up in the inbox.
+      // Drop the values of user data, so that they do not pile up in the inbox.
       for (Event& event : advanced->events) {
         if (!owner_of(event.kv)) std::string().swap(event.kv.value);
       }
@@ -219,7 +219,7 @@ void Informer::record_error(const Error& error) {
     model.cache.forget();
     model.names.mod_revisions.clear();
     model.is_loaded = false;
-    // A user's token may be refused for a moment, while rights are being changed.
+    // A user's token may be refused for a moment, while permissions are being changed.
     model.needs_login = client_.options().user.empty() ? error.reason != ErrorReason::missing_right
                                                        : error.reason == ErrorReason::login_refused;
     return true;
@@ -231,7 +231,7 @@ void Informer::run(const std::stop_token& stop) {
   while (!stop.stop_requested()) {
     const Instant began = BootClock::now();
     const Result<void> loaded = load(stop);
-    // A store that ends every watch must not be read without a pause.
+    // Pause between loads, or a store that cancels every watch would be read in a tight loop.
     Duration interval = kPauseBetweenLoads;
     if (loaded) {
       interval += 3 * (BootClock::now() - began);
@@ -294,7 +294,7 @@ void Informer::follow(const std::stop_token& stop) {
       model.cache.apply(events, now_ms);
       return names.update(model, began < names_wanted_until_.load());
     });
-    // Changes that come meanwhile are decoded together.
+    // Pause briefly, so that the events that arrive meanwhile are decoded as one batch.
     if (has_events) sleep_for(kLeastPause + (BootClock::now() - began), stop);
   }
 }
@@ -303,7 +303,7 @@ void Informer::poll(const std::stop_token& stop) {
   for (int round = 1; !stop.stop_requested(); ++round) {
     const bool is_thorough = round % kPollsUntilThorough == 0;
     check_permissions(stop, is_thorough);
-    // Renewing a detached lock changes no key. A lock that seems about to expire is asked at once.
+    // Renewing a detached lock changes no key, so poll its lease, and more often near its expiry.
     const std::int64_t soon_ms =
         session::wall_clock_ms() + kPollsUntilThorough * kPollInterval.count();
     const auto [needs_login, before, leases] = with_model([&](const Model& model) {
@@ -329,7 +329,7 @@ void Informer::poll(const std::stop_token& stop) {
           model.cache.set_bridges(std::move(bridges));
           model.cache.set_lost_instances(std::move(lost));
         }
-        // The rights may have changed meanwhile. After an error, the last state stays.
+        // The permissions may have changed meanwhile. After an error, the last state stays.
         if (polled && model.is_loaded && readable == model.rights.reads)
           model.cache.set_polled(*std::move(polled));
         model.cache.set_expiries(expires_ms);
@@ -352,7 +352,7 @@ void Informer::check_permissions(const std::stop_token& stop, bool is_thorough) 
     if (!open && open.error().code == Errc::permission_denied) record_error(open.error());
     return;
   }
-  // In a large range, a follower's probe names only one key, and so does not test the whole right.
+  // Probe the whole ranges, because a follower probes only one key of a large range.
   const Result<std::int64_t> probed = probe_ranges(client_, rights->reads, {.stop = stop});
   if (!probed) return record_error(probed.error());
   if (!is_thorough) return;

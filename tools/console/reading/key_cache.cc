@@ -49,7 +49,7 @@ std::optional<Owner> owner_of(const KeyValue& kv) {
   const std::size_t slash = kv.key.rfind('/');
   if (kv.lease == 0 || slash == std::string::npos || slash == 0) return std::nullopt;
   const std::string_view key = kv.key;
-  // As in list_locks(): such keys belong to other recipes.
+  // As in list_locks(), nested keys below a "+" root belong to other recipes.
   if (key.starts_with('+') && key.find('/') != slash) return std::nullopt;
   const std::size_t digits = std::min(key.find_first_not_of('0', slash + 1), key.size());
   const bool may_contend = session::has_our_tag(key.substr(0, slash + 1), key) ||

@@ -16,8 +16,8 @@
 namespace conclave::console {
 namespace {
 
-// Returns a later rollout that has this host and may take the place of the rollout `name`, or "".
-// Only the host knows which script and check it will run there.
+// Returns a later rollout that includes the host `id` and may supersede the rollout `name`, or "".
+// We cannot be sure, because only the host knows which script and check it will run.
 std::string successor_of(const KeyCache& keys, const StoreState& state, const std::string& name,
                          const std::string& id) {
   for (const auto& [other, item] : state[Section::rollouts]) {
@@ -49,8 +49,8 @@ std::string how_the_rollout_ends(const KeyCache& keys, const rollout::Drain& dra
          "repair the host and use " + advised_command("rollout retry", {drain.rollout, drain.id});
 }
 
-// Clearing the override would send requests to the version that has failed. So that is not offered
-// where the version itself is in doubt: it has stopped the rollout, or is tried in waves.
+// Returns advice on ending a drain. Clearing the override sends requests to the failed version, so
+// it is not advised if that version has stopped the rollout or is being tried in waves.
 std::string how_to_end(const KeyCache& keys, const StoreState& state, const rollout::Drain& drain) {
   const std::string clear =
       "use " + advised_command("override", {}, {{"--host", drain.host}, {"--clear"}});
@@ -74,7 +74,7 @@ class UnattendedDrains {
  public:
   UnattendedDrains(const KeyCache& keys, const StoreState& state) : keys_(keys), state_(state) {}
 
-  // `kv` has the drains of `subject`, which is for people.
+  // Adds the drains that are stored in `kv`. `subject` names the drained item in messages.
   void add(const std::string& subject, const KeyValue& kv) {
     for (const rollout::Drain& drain : rollout::drains_in(kv)) {
       const std::string permit = drain.permit_key();
@@ -112,7 +112,7 @@ class UnattendedDrains {
   struct Group {
     std::vector<std::string> subjects{};
     summary::Extent extent{};
-    rollout::Drain drain{};  // of the first subject
+    rollout::Drain drain{};  // the drain of the first subject
   };
 
   const KeyCache& keys_;
@@ -121,8 +121,8 @@ class UnattendedDrains {
   Group unknown_{};
 };
 
-// Whether the machine has fewer instances of the service than the drain has found there. Instances
-// that have returned under new ids count.
+// Whether the host has fewer instances of the service than when it was drained. Instances that have
+// returned under new ids count too.
 bool lacks_instances(const KeyCache& keys, const std::string& service,
                      const rollout::Drain& drain) {
   const auto is_of_run = [&](const rollout::Drain& other) { return other.is_same_run(drain); };
@@ -149,9 +149,9 @@ bool lacks_instances(const KeyCache& keys, const std::string& service,
   return lack > 0;
 }
 
-// A host that is tried again waits for each instance that it has drained. Only the operator knows
-// whether an absent one is still to come, or had died before the upgrade. Each of the `rollouts`
-// gets at most one finding.
+// Reports drained instances that are no longer registered, at most one per rollout. A retried host
+// waits for these instances, and only the operator knows whether they will return or had died
+// before the upgrade.
 void find_absent_instances(const KeyCache& keys, std::set<std::string> rollouts,
                            std::vector<Finding>& found) {
   for (auto each = keys.values.lower_bound(registry::registry_prefix());

@@ -8,7 +8,7 @@
 namespace conclave::console {
 
 // Finds the instances and candidates that a rollout drained and did not put back into service,
-// although their machine is not being upgraded any more. The function is pure.
+// although their host is not being upgraded any more. The function is pure.
 std::vector<Finding> find_left_drains(const KeyCache& keys, const StoreState& state);
 
 }  // namespace conclave::console

@@ -51,7 +51,7 @@ void find_planned_absences(const KeyCache& keys, const StoreState& state, std::i
     if (member.role != MemberState::Role::unreachable || !member.wrong_address.empty()) continue;
     const auto [upgrade, host] = upgrade_of(keys, state, "", member.name, member.address);
     if (host == nullptr || member.is_absent_founder) continue;
-    // The host's script or check may wait for `conclave status`, so only a reboot is an excuse.
+    // The host's script may wait for `conclave status` to pass, so only a reboot makes this a note.
     const bool is_long = host->deadline_ms == 0 && now_ms - host->since_ms >= kLongRebootMs;
     const bool is_due = host->activity != "rebooting" || is_long;
     const std::string text = (is_due ? "does not answer while " : "is away while ") + upgrade;

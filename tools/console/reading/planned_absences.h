@@ -9,7 +9,7 @@
 
 namespace conclave::console {
 
-// Reports the candidates and members that are absent because a rollout is upgrading their machine.
+// Reports the candidates and members that are absent because a rollout is upgrading their host.
 // These findings replace the usual ones, because an election's own summary does not know about
 // rollouts and would wrongly advise the operator to forget the candidate.
 void find_planned_absences(const KeyCache& keys, const StoreState& state, std::int64_t now_ms,

@@ -28,7 +28,7 @@ std::optional<ProblemId> ProblemId::of_key(std::string_view key) {
   const std::optional<Section> section = parts.size() == 4 ? section_named(parts[1]) : std::nullopt;
   if (!section) return std::nullopt;
   ProblemId id{*section, session::decode_part(parts[2]), session::decode_part(parts[3])};
-  // A key that is spelled in another way could not be removed by the problem's name.
+  // Reject non-canonical keys, because `silence expire` could not remove them.
   return id.key() == key ? std::optional(std::move(id)) : std::nullopt;
 }
 

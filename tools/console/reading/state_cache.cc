@@ -17,11 +17,11 @@
 namespace conclave::console {
 namespace {
 
-// Beyond it, terms that begin and end between two refreshes are missed.
+// An election with more candidates is decoded only at refresh(), so short terms may be missed.
 constexpr std::size_t kCandidatesFollowedClosely = 50;
-// Programs that use a name only once would fill the memory with vacancies.
+// Limits the vacant items that are kept, because programs may use each name only once.
 constexpr std::size_t kTimersForVacancies = 10'000;
-// The store tells the rest of a lease in whole seconds, so a smaller difference is no renewal.
+// The store reports a lease's remaining time in whole seconds, so ignore smaller differences.
 constexpr std::int64_t kExpiryPrecisionMs = 2'000;
 
 constexpr std::int64_t kClockMarginMs = 3'600'000;
@@ -34,13 +34,13 @@ bool may_restart_leases(const ClusterState& cluster) {
 }
 
 std::unique_ptr<registry::DirectoryState> empty_directory() {
-  // Gateways keep instances that have vanished together. An operator must see that they are gone.
+  // Disable the rule that keeps vanished instances for gateways, as operators must see the loss.
   return std::make_unique<registry::DirectoryState>(
       registry::KeepRule{.min = std::numeric_limits<std::int64_t>::max()});
 }
 
-// The queue of an election shows whose turn it is, but neither a promotion nor a pause, nor the
-// candidates that do not campaign.
+// Adjusts the findings for a user who can see only the election's queue. The queue shows no
+// promotion, no pause, and no candidate that is not campaigning.
 void admit_only_queue(summary::Summary& election, const std::string& why) {
   for (summary::Finding& finding : election.findings) {
     if (finding.kind == "no_leader") finding.text = "has no leader";
@@ -49,8 +49,8 @@ void admit_only_queue(summary::Summary& election, const std::string& why) {
                   "may be paused, or have failing hooks; that is unknown, because " + why);
 }
 
-// A holder's key says only when it began to wait, and by another clock. So that time is used only
-// for a hold whose beginning was not seen.
+// A holder's key has the time when it began to wait, by the holder's clock. So we use our own clock
+// for a hold whose start we saw, and the key's time only for older holds.
 LockRecord next_lock_record(const LockRecord* before, QueueState queue,
                             std::int64_t loaded_revision, std::int64_t now_ms) {
   LockRecord lock{std::move(queue)};
@@ -127,7 +127,7 @@ void StateCache::touch_all() {
 }
 
 void StateCache::apply(const std::vector<Event>& events, std::int64_t now_ms) {
-  std::vector<std::string> elections;  // that the present revision has touched
+  std::vector<std::string> elections;  // the elections that the current revision has changed
   for (const Event& event : events) {
     const KeyValue& kv = event.kv;
     if (kv.mod_revision != keys_.revision) {
@@ -301,7 +301,7 @@ bool StateCache::is_expected(Section section, const std::string& name) const {
   return may_be && std::ranges::contains(expected, name);
 }
 
-// A check that names the item must not pass without having seen it.
+// Marks an item as unknown. That is a problem if the item is expected, so that monitoring fails.
 void StateCache::hide(Section section, const std::string& name, const std::string& prefix) {
   touch(section);
   state_[section].erase(name);
@@ -414,7 +414,7 @@ void StateCache::decode_election(const std::string& name, std::int64_t now_ms) {
   election.update(*std::move(status), now_ms);
   if (has_keys || is_retained(Section::locks, name, election.vacant_since_ms, now_ms)) {
     summary::Summary& item = state_[Section::elections][name] = summarize(std::move(election));
-    // As for a single `status`, which cannot tell a failure from a shutdown either.
+    // Report only a note, as `status` does, because a failure and a shutdown look the same.
     if (!has_keys && !is_expected(Section::elections, name))
       item.findings = {{false, "no_leader", "has no candidate any more"}};
     if (const std::string root = election::Keys(name).root; !keys_.visibility.shows(root)) {

@@ -26,11 +26,11 @@ constexpr std::int64_t kLookBackRevisions = 100'000;
 constexpr std::size_t kLookBackReads = 2'048;
 constexpr std::size_t kReadsInRequest = 128;
 constexpr std::int64_t kKeysOfGap = 100;
-// Programs that use a name only once would fill the screen.
+// Limits the vanished items that are shown, because programs may use each name only once.
 constexpr std::size_t kVanishedMax = 20;
 
-// The ranges below `root` between the keys of these items. Reading only those keeps the cost from
-// growing with the instances that are there.
+// Adds the key ranges below `root` that belong to none of `items`. Reading only these gaps keeps
+// the cost independent of the number of live instances.
 void add_gaps(std::vector<KeyRange>& gaps, const std::string& root, const Items& items,
               const Rights& rights) {
   std::set<std::string> ends{prefix_end(root)};
@@ -47,7 +47,7 @@ void add_gaps(std::vector<KeyRange>& gaps, const std::string& root, const Items&
   }
 }
 
-// The newest first.
+// Returns the reads that sample the gaps at earlier revisions, the newest revision first.
 std::vector<Op> reads_of_history(const Model& model) {
   const StoreState& now = model.cache.state();
   std::vector<KeyRange> gaps;
@@ -72,7 +72,7 @@ void record_vanished(Names& names, const std::string& key) {
   const auto add = [](std::vector<std::string>& all, const std::string& name) {
     if (all.size() < kVanishedMax && std::ranges::count(all, name) == 0) all.push_back(name);
   };
-  // An election's memory stays for ever, so it does not show that the election ran recently.
+  // An election's history key is never deleted, so it does not show that the election ran recently.
   const auto name = election::election_of(key);
   if (name && key != election::Keys(*name).history) add(names.elections, *name);
   const auto entry = registry::parse_key(key);
@@ -81,9 +81,9 @@ void record_vanished(Names& names, const std::string& key) {
   }
 }
 
-// The elections and services that the store had at earlier revisions, and `model` lacks. It looks
-// at the last few revisions and then at ever fewer, so it may miss what was there only briefly.
-// Blocks, for a few requests as a rule. An error ends the search.
+// Finds the elections and services that existed at earlier revisions, but are not in `model`. It
+// samples older revisions ever more sparsely, so it may miss short-lived items. It blocks, usually
+// for a few requests. An error ends the search.
 Names find_vanished(Client& client, const Model& model) {
   const std::vector<Op> reads = reads_of_history(model);
   Names names;

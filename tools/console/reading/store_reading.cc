@@ -26,8 +26,8 @@ constexpr std::size_t kValuesInRequest = 2'000;
 constexpr std::size_t kLeasesAtOnce = 100;
 constexpr int kReadAttempts = 3;
 
-// list_locks() walks all names, and fetches the contenders. This store confines it to one range and
-// one revision, and keeps what passes, so that the names are walked only once.
+// A store for list_locks(), which scans all key names and then reads the contenders. It confines
+// the scan to one range and revision, and caches the results, so that no second scan is needed.
 class CachingStore final : public PartialStore {
  public:
   CachingStore(Store& store, const KeyRange& range, KeyCache& cached)
@@ -182,8 +182,8 @@ Result<std::vector<std::string>> contenders_by_lease(Client& client, const KeyRa
   const auto take = [&](LeaseId id, const Result<LeaseInfo>& info) -> Result<void> {
     if (!info) return info.error().code == Errc::not_found ? Result<void>() : info.error();
     for (const std::string& key : info->keys) {
-      // The broken lock of another client has left the lease that its key names, and is alone
-      // on its new one.
+      // When another client's lock is broken, its key moves to a new lease with no other keys. The
+      // key's name still has the original lease id.
       const auto named = leading_integer<LeaseId>(key.substr(key.rfind('/') + 1), 16);
       const LeaseId lease = named != 0 && info->keys.size() == 1 ? named : id;
       if (owner_by_root(key) || !owner_of({.key = key, .lease = lease})) continue;
@@ -230,8 +230,8 @@ std::string namespace_of(const std::string& key) {
   return "";
 }
 
-// Reads few names: if one folder fills a page, the rest of it is skipped, because a namespace has
-// its roots at its start. Later pages skip the whole top folder. An error ends the search.
+// Finds the namespaces in use by sampling key names. If one folder fills a page, its remaining keys
+// are skipped, as a namespace's roots sort first. An error ends the search.
 std::vector<std::string> find_namespaces(Client& client, const KeyRanges& ranges,
                                          const std::stop_token& stop) {
   constexpr int kPagesMax = 32;
@@ -271,7 +271,7 @@ Result<Rights> read_permissions(Client& client, const Scope& scope, const std::s
   const Result<inspect::Grants> permissions =
       inspect::read_grants(client, merged(std::move(tried)), options);
   if (!permissions) return permissions.error();
-  // Silences apply whatever the prefixes are. A user who may not read them is not told of a lack.
+  // Read the silences even outside --prefixes, but only if allowed, so that no warning results.
   KeyRanges within = intersection(permissions->reads, silence_keys());
   within.append_range(wanted);
   within = merged(std::move(within));

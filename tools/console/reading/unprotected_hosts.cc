@@ -10,7 +10,7 @@
 namespace conclave::console {
 namespace {
 
-// Empty: the permit names all groups of its machine.
+// Returns an election or cluster that runs on the permit's host but is not in the permit, or "".
 std::string unnamed_group(const KeyCache& keys, const StoreState& state,
                           const rollout::Holder& permit) {
   const std::vector<std::string> named = rollout::elections_in(permit.groups);

@@ -66,7 +66,7 @@ std::optional<http::Response> cross_site_refusal(const AccessRules& rules,
   if (site != "none" && site != "same-origin" && !opens_page) {
     return http::text_response(403, "pages of other sites may not use this console");
   }
-  // A form cannot send this type, and a script of another origin only with a consent.
+  // Require JSON. A form cannot send it, and a cross-origin script would need CORS permission.
   if (request.method != "GET" &&
       !request.header("content-type").value_or("").starts_with("application/json")) {
     return http::text_response(415, "the body must be application/json");

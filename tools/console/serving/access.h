@@ -17,8 +17,8 @@ struct AccessRules {
   // The origins of the proxies in front of the console, in the form that normal_origin() returns.
   std::vector<std::string> origins{};
   bool listens_on_loopback = true;
-  bool admits_network = false;  // if true, other machines may view the console without a login
-  bool has_tls = false;         // if true, other machines may log in even without that
+  bool admits_network = false;  // if true, other hosts may view the console without a login
+  bool has_tls = false;         // if true, other hosts may log in even without admits_network
   bool read_only = false;
   bool allows_anonymous = false;  // if true, actions need no login even on a non-loopback address
 };

@@ -1,4 +1,3 @@
-// The pages of one rollout, one service and one host.
 
 #include <map>
 #include <tuple>
@@ -12,10 +11,10 @@
 namespace conclave::console {
 namespace {
 
-// Beyond it, a grid leaves out the last of those that are done or up.
+// A grid with more cells omits the last ones, which are the hosts that are done or up.
 constexpr std::size_t kCellsMax = 20'000;
 
-// A grid, from cells in the order of their importance: for each zone its cells, by id.
+// Builds a grid, grouped by zone and sorted by id. Add the most important cells first.
 class Grid {
  public:
   void add(std::string_view zone, std::string_view id, std::string_view state, bool is_marked) {
@@ -81,7 +80,7 @@ Json plan_json(const RolloutPlan& plan) {
           {"windows", first_of(plan.windows, kCellsMax, label_text)}};
 }
 
-// As the page tells them apart: "idle" is up with the weight 0.
+// Returns the state that the page shows. "idle" means that the instance is up with weight 0.
 std::string_view state_of(const KnownInstance& known) {
   const bool is_idle = known.instance.status == InstanceStatus::up && !known.gets_requests();
   return is_idle ? "idle" : name_of(known.instance.status);
@@ -102,7 +101,7 @@ Json instance_json(const Model& model, const KnownInstance& one) {
           {"tags", first_of(instance.tags, kCellsMax, label_text)},
           {"check_failure", label_text(instance.check_failure)},
           {"overridden", one.decided.has_value()},
-          // Restoring a drained instance undoes the drain, and not a weight that was set apart.
+          // Restoring an instance removes its drain, but keeps a weight that was set separately.
           {"kept_weight", decided.status && decided.weight ? std::to_string(*decided.weight) : ""},
           {"reason", label_text(decided.reason)},
           {"may", may_do(model, drain)},
@@ -183,7 +182,7 @@ Json rollout_page(const Model& model, const PageQuery& query) {
   std::ranges::stable_partition(listed, [](const RolloutHost* host) {
     return host->state == RolloutHost::State::overdue || host->state == RolloutHost::State::failed;
   });
-  // The orders also take a host's name, and a host that only earlier versions have seen.
+  // As in the CLI, also accept a host's alias, or a host that only earlier versions have seen.
   RolloutHost named;
   if (CachedStore store(model.cache.keys()); listed.empty() && !query.filter.empty()) {
     named.id = rollout::find_host_of(store, query.name, query.filter).value_or("");

@@ -1,4 +1,3 @@
-// The tree of keys, the search in their names, and a key's versions.
 
 #include <utility>
 
@@ -11,7 +10,7 @@ namespace {
 constexpr std::size_t kVersionsInResponse = 10;
 constexpr std::size_t kShownValueBytes = std::size_t{64} << 10;
 
-// What lies directly in the folder: keys, and folders with the number of their keys.
+// Lists the folder's direct children: its keys, and its subfolders with their key counts.
 Json folder_json(const KeyNames& names, const std::string& folder, std::size_t limit) {
   Json entries = Json::array();
   std::size_t total = 0;
@@ -56,7 +55,7 @@ Json keys_page(const Model& model, const PageQuery& query) {
   constexpr std::size_t kOpenFoldersMax = 64;
   const KeyNames& names = model.names;
   const auto chosen = names.mod_revisions.find(query.chosen);
-  // In an outage, the names are not even asked for.
+  // During an outage the names are not read at all, so show the model's error instead.
   const std::string& error = model.error() ? model.error().value().message : names.error;
   Json out = {
       {"all", names.mod_revisions.size()},

@@ -45,7 +45,7 @@ std::shared_ptr<Viewer> Logins::by_password(const std::string& user,
 }
 
 std::shared_ptr<Viewer> Logins::add(std::shared_ptr<Viewer> viewer, bool is_scrape, Instant now) {
-  // A viewer that was slower is listed too, so that take_ended() disposes of it.
+  // Store even a duplicate from a concurrent login, so that take_ended() disposes of it.
   if (std::ranges::count(viewers_, viewer, &Use::viewer) == 0) viewers_.push_back({viewer, now});
   if (auto first = by_password(viewer->user(), viewer->client.options().password))
     viewer = std::move(first);

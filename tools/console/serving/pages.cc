@@ -19,7 +19,7 @@ namespace {
 
 constexpr std::size_t kUsualLimit = 50;
 constexpr std::size_t kLimitMax = 10'000;
-// The rows of an item in a list of many.
+// How many rows each item shows on a page that lists many items.
 constexpr std::size_t kRowsInList = 8;
 constexpr std::size_t kCandidateValueBytesMax = 4'096;
 
@@ -39,7 +39,7 @@ Json finding_json(const Model& model, const Finding& finding) {
   Json out = {{"problem", finding.is_problem},   {"section", name_of(finding.section)},
               {"name", page_text(finding.name)}, {"kind", finding.kind},
               {"text", page_text(finding.text)}, {"since_ms", finding.since_ms}};
-  // A visitor who may not read the silences could not see what became of one.
+  // Offer no silence to a visitor who may not read silences, and so could not see the result.
   const std::string key = finding.id().key();
   if (!can_be_silenced(finding) || !model.cache.keys().visibility.shows(key)) return out;
   out["key"] = page_text(key);
@@ -91,7 +91,7 @@ Json candidate_json(const ElectionStatus& status, const CandidateStatus& candida
   out["value"] = page_text(candidate.contender.value.substr(0, kCandidateValueBytesMax));
   out["takes_part"] = candidate.takes_part;
   out["priority"] = candidate.priority ? std::to_string(*candidate.priority) : "";
-  // "position" is the place in the queue.
+  // The field "position" already holds the place in the queue, so this field has another name.
   out["last_position"] = candidate.position ? std::to_string(*candidate.position) : "";
   if (candidate.is_position_stale) out["position_stale"] = true;
   out["lag"] = candidate.lag ? std::to_string(*candidate.lag) : "";
@@ -293,7 +293,7 @@ Json overview_page(const Model& model, const PageQuery& query) {
   out["members"] = first_of(now.cluster.members, kLimitMax, member_json);
   const Sample* before = nullptr;
   out["samples"] = first_of(model.samples, kLimitMax, [&](const Sample& sample) {
-    // Null: unknown. A restore moves the revision without a write, and takes a while.
+    // The write rate. It is null if unknown, or if a restore has bumped the revision.
     Json writes;
     const std::int64_t time_ms = before == nullptr ? 0 : sample.time_ms - before->time_ms;
     const std::int64_t revisions = before == nullptr ? 0 : sample.revision - before->revision;

@@ -32,8 +32,7 @@
 namespace conclave::console {
 namespace {
 
-// A browser has six connections to a host. With more windows than that, a request waits for the end
-// of another's.
+// Keep long polls short. Browsers allow six connections per host, so further tabs have to wait.
 constexpr std::chrono::seconds kLongPoll(5);
 constexpr std::size_t kRenderedMax = 32;
 constexpr const char* kRevocationsUnknown =
@@ -46,13 +45,13 @@ constexpr const char* kPasswordNeedsTls =
     "this console takes a password from another machine only over TLS. Start it with --cert-file "
     "and --key-file, or with --trust-network";
 
-// Not a cookie: a browser would send that to every port of the host, and by itself.
+// The token is in a header, because browsers send cookies automatically, and to every port.
 std::string_view token_in(const http::Request& request) {
   return request.header("x-conclave-session").value_or("");
 }
 
 void send_protected(const http::Reply& reply, http::Response response) {
-  // The page tells ages by this clock, since its own may be wrong.
+  // The page computes ages from this time, because the browser's clock may be wrong.
   response.headers.emplace_back("X-Conclave-Time", std::to_string(session::wall_clock_ms()));
   reply.send(with_protections(std::move(response)));
 }
@@ -100,7 +99,7 @@ http::Response file_response(std::string_view name) {
 // The texts of a flat JSON object; anything else counts as absent.
 std::map<std::string, std::string> fields_in(const std::string& body) {
   std::map<std::string, std::string> fields;
-  // Not ordered_json: as an object grows, that copies its values, by a recursion as deep as they.
+  // Avoid ordered_json. It copies values recursively, so deep nesting could overflow the stack.
   const auto json = nlohmann::json::parse(body, nullptr, /*allow_exceptions=*/false);
   if (!json.is_object()) return fields;
   for (const auto& item : json.items()) {
@@ -122,8 +121,8 @@ Result<Action> action_in(const std::string& body) {
   return action;
 }
 
-// The anonymous client may have a certificate, with which it could go on until the informer notices
-// that authentication is on.
+// Checks that authentication is still off for an anonymous visitor. The console's certificate would
+// otherwise keep working until the informer notices the change.
 Result<void> check_still_open(Viewer& viewer, const std::stop_token& stop) {
   if (!viewer.user().empty()) return {};
   Result<void> open = check_open_to_all(viewer.client, stop);
@@ -136,7 +135,7 @@ Error not_shown() {
           "this console does not show that key; see --prefixes and --show-keys"};
 }
 
-// The console's own credential may reach further than its visitors should.
+// Checks that the visitor may see `key`. The console's own certificate may allow more than that.
 Result<void> check_browsable(Viewer& viewer, const std::string& key, const std::stop_token& stop) {
   if (Result<void> open = check_still_open(viewer, stop); !open) return open;
   viewer.informer.wait_for_first_read(stop);
@@ -147,7 +146,7 @@ Result<void> check_browsable(Viewer& viewer, const std::string& key, const std::
   });
 }
 
-// The pages leave this out, because they are read again every few seconds for all queues.
+// Serves a task's full error. The pages omit it, because they poll all queues every few seconds.
 http::Response task_error_response(Viewer& viewer, const std::string& name, const std::string& id,
                                    std::uint16_t limit, const std::stop_token& stop) {
   const tasks::Keys keys(name);
@@ -165,7 +164,7 @@ http::Response task_error_response(Viewer& viewer, const std::string& name, cons
                            {"queue", limit > 0 ? task_queue_json(*queue, limit) : Json()}});
 }
 
-// The visitor must see the problem or its item, so the console acts only within its prefixes.
+// Requires that the visitor can see the problem or its item, which enforces --prefixes.
 Result<void> change_silence(Viewer& viewer, const Action& action) {
   const ProblemId id = ProblemId::of_key(action.key).value();
   const auto shown =
@@ -173,7 +172,7 @@ Result<void> change_silence(Viewer& viewer, const Action& action) {
         if (const auto& error = model.error())
           return Error{Errc::unavailable, error->message, error->reason};
         std::vector<Finding> found;
-        // The list of silences names one by its revision, because its problem may have ended.
+        // In the list of silences, `seen` is the silence's revision, as its problem may be gone.
         const Silences& silences = model.cache.state().silences;
         if (action.kind == Action::Kind::unsilence && silences.contains(id) &&
             model.shows_item(id) && action.seen == std::vector{silences.at(id).revision})
@@ -226,7 +225,7 @@ void add_lock_metrics(MetricsText& text, const Model& model) {
   const Items& locks = model.cache.state()[Section::locks];
   const bool is_known = model.is_loaded && !model.error();
   std::int64_t waiters = 0;
-  std::int64_t oldest_ms = INT64_MAX;  // a time that is unknown is 0, and so wins
+  std::int64_t oldest_ms = INT64_MAX;  // becomes 0 if any holder's start time is unknown
   std::int64_t oldest_contended_ms = INT64_MAX;
   for (const auto& [name, item] : locks) {
     const auto& lock = item.as<LockRecord>();
@@ -250,7 +249,6 @@ void add_lock_metrics(MetricsText& text, const Model& model) {
           "The age of the oldest hold of a lock that has a waiter.", oldest_contended_ms);
 }
 
-// The state of the recipes, for alerts.
 void add_recipe_metrics(MetricsText& text, const Model& model) {
   const bool is_current = model.is_loaded && !model.error();
   text.gauge("conclave_console_reaches_store", "0 while the metrics of the recipes are missing.",
@@ -263,7 +261,7 @@ void add_recipe_metrics(MetricsText& text, const Model& model) {
   const std::int64_t problems =
       std::max<std::int64_t>(model.cache.problems(), model.is_loaded ? 0 : 1);
   text.begin("conclave_problems", "gauge", "Problems that `conclave status` would list.");
-  // A count of 0 would vouch for what this user may not see.
+  // Omit a count of 0 if this user cannot see everything, because it would falsely mean healthy.
   if (problems > 0 || (reads_all && !model.cache.state().cluster.is_partly_unknown())) {
     text.add({}, static_cast<double>(problems));
   }
@@ -291,7 +289,7 @@ void add_recipe_metrics(MetricsText& text, const Model& model) {
   }
 }
 
-// Answers the console's requests. Paths count from their end, so any prefix may stand before them.
+// Serves the console's requests. Paths are matched by suffix, so a proxy may add any prefix.
 //
 //   GET  /, /assets/FILE       the page
 //   GET  /api/page?view=…      its data; with &after=TAG once they differ, or 204 after 5 s
@@ -318,8 +316,8 @@ class Site {
     return {};
   }
 
-  // Call this on the server's thread, or before its start. A request that was read before its
-  // certificate was found to be revoked has then been handled already.
+  // Starts serving visitors. Call this on the server's thread, or before it starts, so that
+  // requests that were read before the revocations were known have all been handled.
   void admit_visitors() { admits_visitors_ = true; }
 
   void handle(const http::Request& request, const http::Reply& reply) {
@@ -364,7 +362,7 @@ class Site {
     serve_action(viewer, request, reply, /*only_shows=*/file == "command");
   }
 
-  // Lets go of idle sessions; to be called now and then on the server's thread.
+  // Drops idle sessions. Call this regularly on the server's thread.
   void expire_sessions() {
     for (ViewerPointer& viewer : logins_.take_ended(BootClock::now())) {
       std::erase_if(rendered_,
@@ -414,7 +412,7 @@ class Site {
     return anonymous_->informer.with_model([](const Model& model) { return model.is_loaded; });
   }
 
-  // Null: the visitor has to log in. A stranger is a visitor whom only a login lets in.
+  // Returns null if the visitor must log in. `is_stranger` means that anonymous access is barred.
   ViewerPointer viewer_of(std::string_view token, bool is_stranger) {
     if (ViewerPointer viewer = logins_.by_token(token, BootClock::now())) return viewer;
     return is_stranger || anonymous_->needs_login() ? nullptr : anonymous_;
@@ -427,8 +425,8 @@ class Site {
     // Without a name, the client would be the user of the console's certificate.
     if (user.empty()) return then(Error{Errc::permission_denied, "the user's name is empty"});
     const ViewerPointer known = logins_.by_password(user, password);
-    // A password that is in use waits in line too. If it were answered at once, guesses could be
-    // told apart without the cost of the store's check.
+    // Queue a cached password too. An immediate response would let an attacker test guesses by
+    // timing, without paying for the store's slow check.
     const bool is_taken = login_threads_.run([this, user, password, is_scrape, known,
                                               then = std::move(then)] {
       const Result<void> good = known && is_scrape ? Result<void>()
@@ -493,7 +491,7 @@ class Site {
       if (version == waiter.version) return false;
       if (rendered_.size() >= kRenderedMax) rendered_.clear();
       Rendered& page = rendered_[{viewer.get(), waiter.query}];
-      // A new viewer may have the address of one that is gone.
+      // Also check the weak pointer, because a new Viewer may reuse a destroyed Viewer's address.
       if (page.version != version || page.viewer.expired()) {
         const Frame frame{options_.title, options_.color, viewer->user(),
                           action_refusal(options_.access, viewer != anonymous_),
@@ -598,7 +596,7 @@ class Site {
   }
 
   http::Response health() const {
-    // It serves its last view, so a balancer should not take it out while the store is unreachable.
+    // Report healthy even during an outage, because the console still serves its last known state.
     const std::string reason = anonymous_->informer.with_model([](const Model& model) {
       return model.error() && !model.needs_login ? "the cluster does not answer" : "";
     });
@@ -609,7 +607,7 @@ class Site {
     return response_of(401, {{"title", label_text(options_.title)}, {"color", options_.color}});
   }
 
-  // Runs what blocks on another thread, and sends its result.
+  // Runs the blocking `work` on another thread, and sends its response.
   void answer_later(const ViewerPointer& viewer, const http::Reply& reply,
                     std::function<http::Response(Viewer&)> work) {
     const bool is_taken = work_.run(

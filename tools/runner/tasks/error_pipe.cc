@@ -25,17 +25,17 @@ Result<ErrorPipe> ErrorPipe::open() {
 }
 
 std::string ErrorPipe::copy_until(const std::stop_token& ended) const {
-  // More than the cluster stores, so that it can cut between two characters.
+  // Keep more than kOutputMax, so that the text can later be cut at a character boundary.
   constexpr std::size_t kKept = 2 * kOutputMax;
   const StopEvent event(ended);
   std::string last;
-  // It reads only what the pipe holds now, because a process that cannot be killed may write on.
+  // Read only the bytes that are in the pipe now, because an unkillable process may keep writing.
   const auto copy = [&] {
     int waiting = 0;
     ::ioctl(read_end.get(), FIONREAD, &waiting);
     std::string bytes(static_cast<std::size_t>(waiting), '\0');
     if (waiting == 0 || ::read(read_end.get(), bytes.data(), bytes.size()) != waiting) return;
-    write_all(STDERR_FILENO, bytes);  // drops them if nobody reads them any more
+    write_all(STDERR_FILENO, bytes);  // errors are ignored, as stderr may have no reader
     last += bytes;
     last.erase(0, last.size() - std::min(last.size(), kKept));
   };

@@ -15,8 +15,8 @@ struct ErrorPipe {
   // Copies the command's stderr to this process's stderr, until `ended` fires and the pipe is
   // empty. Returns the last few KiB. Blocks while this process's stderr is blocked.
   std::string copy_until(const std::stop_token& ended) const;
-  // Forks a process that takes the copying over when the result is closed, as by this process's
-  // death. A daemon that the command has left behind then gets no SIGPIPE. Errors: io.
+  // Forks a process that takes over the copying once the returned descriptor closes, as when this
+  // process dies. A daemon that the command has left behind then gets no SIGPIPE. Errors: io.
   Result<UniqueFd> fork_heir() const;
 
   UniqueFd read_end;

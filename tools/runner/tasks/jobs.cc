@@ -30,7 +30,7 @@ Result<void> Jobs::run(const std::function<void(std::size_t)>& work) {
   wake_ = UniqueFd(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   if (!wake_.valid()) return errno_error("cannot make an event descriptor", errno);
   std::atomic<std::size_t> working = runs_.size();
-  // No job takes a task until all have their threads, so a lack of threads costs no attempt.
+  // Jobs begin only once all threads exist, so that a failed thread start wastes no task attempt.
   std::latch may_begin(1);
   const auto run_job = [&](std::size_t job) {
     may_begin.wait();
@@ -67,7 +67,7 @@ Result<void> Jobs::run(const std::function<void(std::size_t)>& work) {
 // Returns the descriptors of the commands that run.
 std::vector<int> Jobs::attend_commands() {
   const std::lock_guard lock(mutex_);
-  // A shutdown signals all processes at once. So look for ends first, and then for the signal.
+  // A shutdown signals all processes at once. So poll for exited commands before reading signals.
   for (Run* run : runs_) {
     if (run != nullptr && run->command) run->command->poll();
   }

@@ -118,9 +118,9 @@ Result<void> check_placeholder(const std::vector<std::string>& command,
     return Error{Errc::invalid_argument, printable(text)};
   };
   const std::string braces = unreplaced_braces(command, placeholder.value_or(""));
-  // Whoever reads the task's variables means something else by the braces, such as JSON.
+  // If COMMAND uses CONCLAVE_TASK_*, its braces probably mean something else, such as JSON.
   if (!placeholder && (braces.empty() || any_has(command, "CONCLAVE_TASK_"))) return {};
-  // Only this placeholder declares that all braces are plain text. Any other may be a slip.
+  // Only -I @ID@ declares that braces are plain text. Otherwise they may be a mistake.
   const bool keeps_braces = placeholder == "@ID@" && !braces.empty();
   if (!placeholder || (!keeps_braces && !braces.empty() && braces != "{}")) {
     return refusal("nothing replaces " + braces +

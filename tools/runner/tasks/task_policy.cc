@@ -35,15 +35,15 @@
 namespace conclave::runner {
 namespace {
 
-// Of one try to end an attempt. It must be shorter than StopOnSignal::kPatience.
+// The timeout of one request that ends an attempt. It must be below StopOnSignal::kPatience.
 constexpr std::chrono::seconds kTaskEndTimeout(3);
 // A shutdown signals the processes one by one, so COMMAND may die before this process hears of it.
 constexpr std::chrono::milliseconds kShutdownSpread(200);
 constexpr std::chrono::minutes kSweepInterval(10);
 constexpr const char* kTaskIdVariable = "CONCLAVE_TASK_ID";
 
-// Without a reader, every task that prints would fail. poll() reports that without being asked.
-// A closed terminal does not count, because a worker may have been detached on purpose.
+// Whether stdout or stderr has lost its reader, which would fail every task that prints. A closed
+// terminal does not count, because a worker may have been detached on purpose.
 bool is_output_closed() {
   return std::ranges::any_of(std::array{STDOUT_FILENO, STDERR_FILENO}, [](int descriptor) {
     struct stat file {};
@@ -80,10 +80,9 @@ class TaskLoop {
   }
 
  private:
-  // The end of an attempt.
   struct Ending {
     RunResult result{};
-    std::string errors{};  // the last that COMMAND has written, with --keep-errors
+    std::string errors{};  // the end of COMMAND's stderr, with --keep-errors
     bool has_run = false;
   };
 
@@ -105,14 +104,14 @@ class TaskLoop {
     }
   }
 
-  // The other jobs still finish their tasks. The first cause counts.
+  // Makes the worker exit once the other jobs have finished their tasks. The first outcome wins.
   void exit_with(Result<Outcome> outcome) {
     const std::lock_guard lock(mutex_);
     if (!exit_) exit_ = std::move(outcome);
     jobs_.close();
   }
 
-  // All failed tasks count, whichever worker has tried them.
+  // Sets the exit status if the queue has dead-lettered tasks, even those of other workers.
   void end_batch() {
     sweep(jobs_.stopped());
     const Result<TaskQueueStatus> status = read_status(jobs_.stopped());
@@ -124,7 +123,7 @@ class TaskLoop {
     exit_with(Outcome{.status = static_cast<int>(ExitStatus::tasks_failed)});
   }
 
-  // Deaths leave kept errors behind. If this fails, a later sweep finds them.
+  // Deletes stale --keep-errors output of dead workers. On an error, a later sweep tries again.
   void sweep(const std::stop_token& stop) {
     const session::ScopedCallLimit limit(std::nullopt, stop);
     static_cast<void>(queue_.remove_stale_output());
@@ -153,7 +152,7 @@ class TaskLoop {
   }
 
   void look_at_queue(const std::stop_token& stop) {
-    // A mistyped name must not look like a batch that is done.
+    // Report a missing queue, or a mistyped name would look like a finished batch.
     if (const Result<TaskQueueStatus> status = read_status(stop); status && !status->exists) {
       const std::string lack = "there is no queue " + name_text(request_.name);
       if (request_.until_empty) return exit_with(Error{Errc::not_found, lack});
@@ -162,7 +161,7 @@ class TaskLoop {
     compare_limit(/*is_stored=*/false, stop);
   }
 
-  // Until the first task is taken, a queue without a limit may still get that of this worker.
+  // Warns if --limit has no effect. Until `is_stored`, this worker may still set a missing limit.
   void compare_limit(bool is_stored, const std::stop_token& stop) {
     const std::lock_guard lock(mutex_);
     const std::int64_t own = request_.worker.initial_limit;
@@ -170,7 +169,7 @@ class TaskLoop {
     const Result<TaskQueueStatus> status = read_status(stop);
     has_compared_limit_ = status && (is_stored || status->limit != 0);
     if (!has_compared_limit_ || status->limit == own) return;
-    if (status->is_limit_from_worker && status->limit > own) return;  // take() refuses that
+    if (status->is_limit_from_worker && status->limit > own) return;  // take() fails in this case
     remark(formatted("--limit {} has no effect, because {}{}; to change that, run {}", own,
                      name_text(request_.name),
                      status->limit == 0 ? " is set to have no limit"
@@ -180,7 +179,7 @@ class TaskLoop {
 
   HeldTurn turn_of(const Task& task, std::size_t job) const {
     Variables variables = request_.environment;
-    // The empty ones hide the checkpoint of a semaphore or rollout under which this worker runs.
+    // The empty variables hide the checkpoint of an enclosing semaphore or rollout from COMMAND.
     variables.insert(variables.end(), {{"CONCLAVE_TASK_QUEUE", request_.name},
                                        {kTaskIdVariable, task.id()},
                                        {"CONCLAVE_TASK_PAYLOAD", task.payload()},
@@ -205,7 +204,7 @@ class TaskLoop {
                           name_text(request_.placeholder) + ", or pass the id through sh -c"}};
     }
     const HeldTurn turn = turn_of(task, job);
-    Ending ending{{.frees = false}};  // That puts the task back.
+    Ending ending{{.frees = false}};  // this result requeues the task
     // can_start_command() also returns true at a stop, and run_command() then starts nothing.
     if (!can_start_command(turn, supervisor_.options().ttl, jobs_.signalled())) return ending;
     std::optional<CommandEnd> end = jobs_.run_command(job, turn, [&](const std::stop_token& ended) {
@@ -229,8 +228,8 @@ class TaskLoop {
     return ending;
   }
 
-  // A task that has failed before does not count, because at the end of a batch only such tasks are
-  // left.
+  // Implements --exit-after-failures. Tasks that have failed before are not counted, because they
+  // are all that remains at the end of a batch.
   void count_failures(const Task& task, const RunResult& result) {
     if (result.is_success()) failures_in_a_row_ = 0;
     if (result.failure.empty() || !task.last_failure().empty()) return;
@@ -260,7 +259,7 @@ class TaskLoop {
                     ? task.put_back(kTaskEndTimeout)
                     : task.fail_with_output(result.failure, ending.errors, kTaskEndTimeout);
       }
-      // A lost task goes on elsewhere, unless its result was stored.
+      // Stop retrying once the task is lost. Unless our result was stored, another worker runs it.
       if (ended || !is_retryable(ended.error()) || task.why_lost()) return std::nullopt;
       if (!has_told) supervisor_.tell("cannot end " + what + " yet: " + ended.error().message);
       return std::chrono::milliseconds(500);
@@ -293,7 +292,7 @@ class TaskLoop {
 void prepare_command(const WorkRequest& request, int error_output,
                      std::vector<std::string>& command) {
   if (error_output >= 0) ::dup2(error_output, STDERR_FILENO);
-  // Without a controlling terminal, a question fails at once instead of waiting for ever.
+  // Detach from the terminal, so that a prompt in COMMAND fails at once instead of hanging.
   if (request.jobs > 1 || request.finishes_on_stop) ::ioctl(open_terminal().get(), TIOCNOTTY);
   const char* const id = std::getenv(kTaskIdVariable);  // NOLINT(concurrency-mt-unsafe)
   if (!request.placeholder.empty() && id != nullptr) put_id(command, request.placeholder, id);
