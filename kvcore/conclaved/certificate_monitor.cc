@@ -36,7 +36,7 @@ CertificateMonitor::CertificateMonitor(Config& config, Log& log)
   }
   if (config.proxy) {
     const auto& store = config.proxy->tls;
-    // A pipe can be read only once, and the proxy's client has to do that.
+    // The CA file may be a pipe, which can be read only once: by the proxy's client, not here.
     std::error_code unknown;
     const bool is_pipe = std::filesystem::is_other(store.ca_file, unknown);
     watch({store.cert_file, store.key_file, is_pipe ? "" : store.ca_file}, "store",
@@ -62,7 +62,7 @@ std::shared_ptr<tls::Certificates> CertificateMonitor::watch(const tls::Files& f
   return *read;
 }
 
-// Ports often use the same file, and each reports what is wrong with it.
+// Several ports often report the same fault in a shared file, so duplicates are dropped.
 void CertificateMonitor::warn_once(const std::string& text) {
   {
     const std::lock_guard guard(mutex_);
@@ -107,7 +107,7 @@ void CertificateMonitor::check(std::time_t now) {
 }
 
 std::string CertificateMonitor::check_clients(std::time_t now, std::vector<std::string>& warnings) {
-  // A fleet's certificates tend to expire together.
+  // A fleet's certificates tend to expire together, so only this many get a warning each.
   constexpr std::size_t kNamedMax = 10;
   if (!client_port_) return {};
   auto due = client_port_->clients().expiring(now);
@@ -168,8 +168,8 @@ std::vector<std::string> CertificateMonitor::warnings() const {
   return warnings_;
 }
 
-// Of the ports that share a file, the clients' port comes first. It has the freshest copy, because
-// each new client makes it look at the file.
+// If several ports share a file, the client port's copy is used, which is first in files_. That
+// copy is the freshest, because the port checks the file for each new client.
 std::vector<std::string> CertificateMonitor::own_certificates() const {
   std::set<std::string> paths;
   std::vector<std::string> shown;

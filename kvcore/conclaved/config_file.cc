@@ -21,11 +21,11 @@
 namespace conclave::server {
 namespace {
 
-// Aliases can make a short file stand for an endless or a huge one.
+// With YAML aliases, a short file can expand to an endless or huge document.
 constexpr int kDepthMax = 16;
 constexpr const char* kTooDeep = "is nested too deeply, over 16 levels";
 constexpr int kEntriesMax = 10'000;
-// Each of these keys is compared with all flags, and gets a line in the log.
+// Each unknown key is compared with all flags and is logged, so their number is limited.
 constexpr std::size_t kUnknownKeysMax = 200;
 
 Error wrong(const std::string& path, const YAML::Mark& mark, const std::string& what) {
@@ -89,9 +89,9 @@ std::optional<std::int64_t> yaml_number(std::string text) {
   return sign * static_cast<std::int64_t>(real);
 }
 
-// Numbers that stand for something else in etcd. An empty result means the default.
+// Translates numbers that have a special meaning in etcd. An empty result means the default.
 std::string number_as_flag(std::string_view name, std::int64_t number) {
-  // No quota is the largest one.
+  // A negative quota means no limit in etcd, so use the largest quota.
   if (name == "quota-backend-bytes" && number < 0) return std::to_string(std::int64_t{1} << 46);
   if (name == "bcrypt-cost" && (number < 4 || number > 31)) return "";
   const bool has_default = name == "max-concurrent-streams" || name == "auth-token-ttl" ||
@@ -99,8 +99,8 @@ std::string number_as_flag(std::string_view name, std::int64_t number) {
   return has_default && number == 0 ? "" : std::to_string(number);
 }
 
-// A value as the flag of this name is written on the command line. What cannot be translated stays,
-// for the reader of flags to refuse.
+// Converts a YAML value to the command-line syntax of the flag `name`. A value that cannot be
+// converted is returned unchanged, and FlagReader refuses it later.
 std::string as_flag(std::string_view name, const std::string& text) {
   const Flag* const flag = find_flag(name);
   const std::string small = lower_cased(text);
@@ -152,12 +152,12 @@ class Reader {
       if (named == std::end(kSections)) return take(key, value);
       return read(value, named, depth);
     }
-    // The settings for discovery lie in further levels: client, and in it secure and auth.
+    // The discovery settings have nested maps: `client`, which contains `secure` and `auth`.
     if (section->prefix == "discovery-" && value.IsMap()) return read(value, section, depth);
     return take(flag_of(section->prefix, key), value);
   }
 
-  // Of several merged maps the first counts, and of the flags the last.
+  // In a YAML merge the first map wins, but among flags the last wins. So read in reverse order.
   Result<void> merge(const YAML::Node& maps, const Section* section, int depth) {
     if (!maps.IsSequence()) return read(maps, section, depth);
     for (std::size_t i = maps.size(); i > 0; --i) {
@@ -177,7 +177,7 @@ class Reader {
       return wrong(path_, value.Mark(), "has over 200 keys that are no flags");
     if (value.IsNull()) return {};
     const bool is_etcds = std::ranges::count(kRetired, name) > 0 || name.starts_with("discovery-");
-    // Other characters come with text from a web page, and may hide a flag.
+    // Text pasted from a web page may have odd characters, which can disguise a real flag.
     const bool is_plain = name.find_first_not_of(kKeyCharacters) == std::string::npos;
     if (!is_known && is_plain && (is_etcds || !nearest_flag(name))) {
       file_.unknown_keys.push_back(name);
@@ -217,17 +217,17 @@ Result<FileSettings> read_config_file(const std::string& path) {
     return wrong(path, YAML::Mark::null_mark(), known.error().message);
   Reader reader(path);
   try {
-    // yaml-cpp takes a CR for no line end, so a first line of comment would hide all others.
+    // yaml-cpp does not treat CR as a line end, so a leading comment could hide all other lines.
     if (Result<void> read = reader.read(YAML::Load(text)); !read)
       return with_invisible_character(read.error(), text);
   } catch (const YAML::Exception& refused) {
-    // yaml-cpp says this at its own limit of depth, and does not export that exception's type.
+    // yaml-cpp reports its own depth limit as BAD_FILE, and does not export the exception's type.
     const bool is_too_deep = refused.msg == YAML::ErrorMsg::BAD_FILE;
     return with_invisible_character(wrong(path, refused.mark, is_too_deep ? kTooDeep : refused.msg),
                                     text);
   }
   FileSettings file = reader.take_file();
-  // It is a file for another program. With all defaults, the server would begin a new cluster.
+  // The file is meant for another program. With all defaults, the server would found a new cluster.
   if (file.flags.empty() && !file.unknown_keys.empty()) {
     return wrong(
         path, YAML::Mark::null_mark(),

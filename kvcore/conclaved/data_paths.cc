@@ -31,7 +31,7 @@ bool has_data_apart_from(const std::string& directory, const std::string& other)
 
 Result<std::string> choose_data_path(const std::string& meant, const std::string& given,
                                      const std::string& origin, std::vector<std::string>& notices) {
-  // The operator may have corrected the setting, and not the directory's name.
+  // The operator may have removed the CR from the setting without renaming the directory.
   if (const std::string left = meant + "\r";
       given == meant && !meant.empty() && !has_member_data(meant) && has_member_data(left)) {
     notices.push_back(origin + " names a directory without data, but there are data in " +

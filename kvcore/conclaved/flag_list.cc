@@ -195,7 +195,7 @@ std::optional<std::string> nearest_flag(std::string_view name) {
   std::optional<std::string> nearest;
   std::size_t least = std::max<std::size_t>(name.size() / 4, 1) + 1;
   const auto consider = [&](const char* known) {
-    // Each surplus letter is a change, so a long name needs no comparison.
+    // Each extra letter costs one edit, so a much longer name cannot be the nearest.
     if (name.size() >= std::string_view(known).size() + least) return;
     const std::size_t changes = edit_distance(name, known);
     if (changes >= least) return;

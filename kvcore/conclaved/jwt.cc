@@ -25,11 +25,11 @@ using nlohmann::json;
 
 struct TokenSettings {
   std::string algorithm;
-  std::string audience;  // empty: this cluster has no name
+  std::string audience;  // empty if no aud=NAME is configured
   std::chrono::milliseconds time_to_live;
 };
 
-// What a token with a right signature says. Times are seconds since 1970, which may have fractions.
+// The claims of a correctly signed token. Times are seconds since 1970, and may have fractions.
 struct Claims {
   auth::Caller caller;
   double begins_s = 0;
@@ -40,7 +40,7 @@ double wall_clock_s() {
   return std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
 }
 
-// Not an object if the part of a token holds none.
+// Decodes one part of a token. If the part is malformed, the result is not a JSON object.
 json object_in(std::string_view part) {
   const std::optional<std::string> text = from_base64url(part);
   return text ? json::parse(*text, nullptr, /*allow_exceptions=*/false) : json();
@@ -78,8 +78,8 @@ std::optional<Claims> claims_in(const json& claims, const TokenSettings& setting
                 claims.value("exp", kForever)};
 }
 
-// Checking a signature takes up to milliseconds, on the thread that serves all clients, and anybody
-// can send wrong ones. Those get a quarter of the time, and about 20 ms of it in a row.
+// A signature check blocks the thread that serves all clients for up to milliseconds, and anybody
+// can send bad tokens. So failed checks may use a quarter of the time, in bursts of about 20 ms.
 class FailedChecks {
  public:
   using Clock = std::chrono::steady_clock;
@@ -91,7 +91,7 @@ class FailedChecks {
 
  private:
   static constexpr Clock::duration kCredit = std::chrono::milliseconds(60);
-  // If it seems to take longer, the thread was not running.
+  // If a check seems to take longer, the thread was descheduled, and the excess is not counted.
   static constexpr Clock::duration kCheckMax = std::chrono::milliseconds(5);
 
   Clock::time_point paid_at_;
@@ -132,7 +132,7 @@ class Jwt final : public auth::SignedTokens {
     const std::optional<std::string> signature = signature_.sign(text);
     if (!signature) return std::nullopt;
     std::string token = text + "." + *signature;
-    // So a login helps also while wrong tokens use up the time for checks.
+    // Cache the new token, so that it is accepted even while bad tokens use up the time for checks.
     const std::lock_guard lock(mutex_);
     remember(token, {.caller = caller, .ends_s = static_cast<double>(ends_s)});
     return token;
@@ -147,8 +147,8 @@ class Jwt final : public auth::SignedTokens {
     return known_.emplace(token, std::move(claims)).first;
   }
 
-  // Checks the signature first, so that a stranger's bytes reach no parser. read() remembers the
-  // result, since that takes long.
+  // Verifies the signature first, so that unauthenticated bytes never reach the JSON parser. read()
+  // caches the result, because verifying is slow.
   std::optional<Claims> checked(std::string_view token) const {
     if (std::ranges::count(token, '.') != 2) return std::nullopt;
     const std::size_t first = token.find('.');

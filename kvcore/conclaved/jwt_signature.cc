@@ -78,8 +78,8 @@ std::string public_pem_of(const EVP_PKEY& key) {
   return {bytes, static_cast<std::size_t>(size)};
 }
 
-// RSA-PSS with a digest, and Ed25519 without one. cpp-jwt lacks both, so this has the form of its
-// own algorithms.
+// Signs with RSA-PSS (with a digest) or Ed25519 (without). cpp-jwt lacks both algorithms, so this
+// class mimics the interface of cpp-jwt's own.
 template <const EVP_MD* (*kDigest)()>
 struct OpenSslSign {
   static jwt::sign_result_t sign(jwt::string_view pem, jwt::string_view text) {
@@ -141,7 +141,7 @@ constexpr JwtSignature::Algorithm with_key_pair(std::string_view name, int key_t
   return {name, key_type, Sign::sign, Sign::verify, curve_bits};
 }
 
-// HMAC is not checked by cpp-jwt, whose comparison tells by its time how many bytes were right.
+// HMAC signatures are compared here, because cpp-jwt's comparison does not run in constant time.
 constexpr std::array<JwtSignature::Algorithm, 13> kAlgorithms{{
     {"HS256", EVP_PKEY_HMAC, jwt::HMACSign<jwt::algo::HS256>::sign},
     {"HS384", EVP_PKEY_HMAC, jwt::HMACSign<jwt::algo::HS384>::sign},
@@ -158,7 +158,7 @@ constexpr std::array<JwtSignature::Algorithm, 13> kAlgorithms{{
     with_key_pair<OpenSslSign<no_digest>>("EdDSA", EVP_PKEY_ED25519),
 }};
 
-// Empty if `path` is.
+// Returns "" if `path` is empty.
 Result<std::string> read_key_file(const std::string& path) {
   if (path.empty()) return std::string();
   Result<std::string> bytes = read_file(path);

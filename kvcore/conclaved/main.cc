@@ -173,7 +173,7 @@ std::string peer_urls_of(const Config& config) {
 }
 
 // Waits once, for a signal or for `failure_fd`, which may be -1. Returns the name of a signal that
-// ends the program. Looks after the certificates at SIGHUP and at the timeout.
+// ends the program. Checks the certificates on SIGHUP and when the timeout expires.
 std::optional<std::string> next_signal(int signal_fd, int failure_fd, int timeout_ms,
                                        CertificateMonitor& certificates) {
   pollfd fds[] = {{signal_fd, POLLIN, 0}, {failure_fd, POLLIN, 0}};
@@ -234,7 +234,7 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
   }
 }
 
-// The flags alone do not say which addresses a wildcard stands for.
+// Checks again with this host's IP addresses, which the flag check lacks for wildcard listeners.
 Result<void> check_not_own_store(const std::vector<std::string>& endpoints,
                                  const std::vector<Url>& listeners) {
   const std::vector<std::string> own = own_ips();
@@ -277,14 +277,14 @@ int serve_as_proxy(const Config& config, int signal_fd, Log& log, CertificateMon
   return kStopped;
 }
 
-// Looks after signals, probes and the log while Node::start() waits for other members.
+// Handles signals, health probes and logging while Node::start() waits for other members.
 class StartWait {
  public:
   StartWait(int signal_fd, Log& log, const ServiceManager& manager,
             CertificateMonitor& certificates)
       : signal_fd_(signal_fd), log_(log), manager_(manager), certificates_(certificates) {}
 
-  // See NodeOptions::keeps_waiting. The first reason opens the front.
+  // See NodeOptions::keeps_waiting. When the first reason arrives, the front starts serving.
   bool keeps_waiting(const std::string& reason, front::Front& front) {
     if (!reason.empty() && reason != reason_) {
       handler_.set_reason(reason);

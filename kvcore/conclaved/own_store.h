@@ -16,7 +16,7 @@ inline constexpr const char* kProxyListensThere =
 
 // Returns true if the proxy's upstream `store` is its own `listener`. The proxy would then forward
 // a request to itself until memory is full. Host names are not resolved, so some loops are missed.
-// `own` lists this machine's addresses, if they are known.
+// `own` lists this host's addresses, if they are known.
 inline bool reaches(const client::Endpoint& store, const Url& listener,
                     std::span<const std::string> own = {}) {
   if (!store.socket_path.empty() || store.port != listener.port) return false;

@@ -14,7 +14,7 @@
 namespace conclave::server {
 namespace {
 
-// The clocks of the workstation and of a member may differ by this much.
+// The clocks of the operator's workstation and of a member may differ by this much.
 constexpr std::time_t kCutoffAheadMax_s = std::time_t{10} * 60;
 
 bool covers_any(const tls::RevocationList& list, const std::vector<std::string>& certificates) {
@@ -153,7 +153,7 @@ std::string RevocationKeeper::objection_to(const api::AnyCall& call,
   const auto* addition = std::get_if<api::RoleAddCall>(&call);
   if (addition == nullptr) return "";
   const std::string& entry = addition->request->name();
-  // An entry that is in force already can do no new harm. That includes those of store_missing().
+  // An entry that is already enforced, such as one from store_missing(), can do no new harm.
   if (!tls::is_revocation_entry(entry) || gate_->list()->entries().contains(entry)) return "";
   tls::RevocationList added;
   added.add(entry);

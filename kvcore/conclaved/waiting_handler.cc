@@ -8,7 +8,7 @@
 namespace conclave::server {
 namespace {
 
-// The requests of a stream that was closed when it opened.
+// A watch stream that was refused on opening. It ignores all requests.
 class RefusedWatch final : public front::WatchStream {
  public:
   void create(etcdserverpb::WatchCreateRequest) override {}
@@ -30,7 +30,7 @@ std::string WaitingHandler::why_not_joined() const {
   return reason_;
 }
 
-// Clients recognize `no_leader` by its text. Only Status, which operators ask, gives the reason.
+// Clients recognize `no_leader` by its exact text, so only Status, for operators, adds the reason.
 api::Outcome WaitingHandler::refusal_of(const api::AnyCall& call) const {
   if (!std::holds_alternative<api::StatusCall>(call)) return api::Refusal::no_leader;
   const std::lock_guard lock(mutex_);
@@ -73,8 +73,8 @@ std::unique_ptr<front::WatchStream> WaitingHandler::open_watch(
   return std::make_unique<RefusedWatch>();
 }
 
-// A call that begins before hand_over() may reach the node, so the front has to keep its
-// credentials, and has to ask for the right to a snapshot.
+// A call that begins before hand_over() may still reach the node. So the front must keep the call's
+// credentials, and must check the permission for a snapshot.
 bool WaitingHandler::needs_credentials() const {
   const front::RequestHandler* node = node_;
   return node == nullptr || node->needs_credentials();

@@ -11,7 +11,7 @@
 namespace conclave::server {
 
 // Handles client requests while a starting member waits for its peers and has no node yet, so that
-// health probes get an answer. It refuses every call with an error that makes clients try another
+// health probes get a response. It refuses every call with an error that makes clients try another
 // member. After hand_over(), it forwards everything to the node. Thread-safe.
 class WaitingHandler final : public front::RequestHandler {
  public:

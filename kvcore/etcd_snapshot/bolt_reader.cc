@@ -15,7 +15,7 @@ constexpr std::uint64_t kPageBytesMax = 1 << 20;
 // Each branch has two children or more, so no file is large enough for a deeper tree.
 constexpr std::size_t kDepthMax = 64;
 
-// The caller has made sure that the bytes are there.
+// The caller must have checked that `bytes` is long enough.
 template <class T>
 T field_at(std::string_view bytes, std::size_t at) {
   T value{};
@@ -88,8 +88,8 @@ Error damaged_at(std::uint64_t offset, const std::string& what) {
   return {Errc::corrupt, formatted("the snapshot is damaged at byte {}: {}", offset, what)};
 }
 
-// bbolt makes do with one good meta page, and etcd then replays its log. Without that log the last
-// writes might be missing, and nobody would know.
+// Both meta pages must be intact. bbolt needs only one, because etcd then replays its log. We lack
+// that log, so the last writes could be lost silently.
 Result<Reader> Reader::open(ByteSource& source) {
   const Result<MetaPage> first = read_meta_page(source, 0);
   if (!first) return first.error();
@@ -150,7 +150,7 @@ Result<void> Cursor::enter(std::uint64_t id, std::uint64_t named_at) {
 }
 
 // Reads no more than the elements need, so that a wrong count of overflow pages costs no memory.
-// bbolt leaves no gaps between keys and values, by which most wrong counts and sizes show.
+// bbolt leaves no gaps between keys and values, so a gap reveals most wrong counts and sizes.
 Result<void> Cursor::read_elements(Page& page, std::uint64_t room_bytes) {
   const auto kind = field_at<std::uint16_t>(page.bytes, 8);
   if (kind != kLeaf && kind != kBranch) {

@@ -103,7 +103,7 @@ void Writer::write_leaf() {
   leaf_bytes_.clear();
 }
 
-// Holds enough children back for the last branch of the level.
+// Keeps kChildrenMin children back, so that the level's last branch page has enough of them.
 void Writer::add_child(std::size_t level, Child child) {
   if (level == branches_.size()) branches_.emplace_back();
   std::vector<Child>& children = branches_[level];
@@ -115,7 +115,7 @@ void Writer::add_child(std::size_t level, Child child) {
   }
 }
 
-// Of the first `count` children that wait at this level.
+// Writes a branch page for the first `count` pending children of this level.
 void Writer::write_branch(std::size_t level, std::size_t count) {
   std::vector<Child>& children = branches_[level];
   std::string elements;

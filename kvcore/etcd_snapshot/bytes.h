@@ -22,7 +22,7 @@ class ByteSource {
   virtual Result<void> read(std::uint64_t offset, std::size_t count, std::string& out) = 0;
 };
 
-// Receives the output sequentially, in pieces of any length.
+// Receives the output sequentially, in chunks of any length.
 using ByteSink = std::function<Result<void>(std::string_view bytes)>;
 
 }  // namespace conclave::etcd_snapshot

@@ -22,8 +22,8 @@ Result<void> for_each_item(bolt::Cursor cursor, const ItemVisitor& visit) {
   }
 }
 
-// The bucket `key` as the table of records. Each scan begins where the last one stopped, which is
-// how replica::SnapshotWriter reads.
+// Presents etcd's bucket `key` as the records table. scan() ignores its range and resumes where the
+// last scan stopped, which suits replica::SnapshotWriter's sequential reads.
 class RecordsInFile final : public NullStorage {
  public:
   explicit RecordsInFile(bolt::Cursor cursor) : cursor_(std::move(cursor)) {}

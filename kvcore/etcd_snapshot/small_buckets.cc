@@ -28,7 +28,7 @@ constexpr const char* kCompactionMarks[] = {"scheduledCompactRev", "finishedComp
 constexpr int kNewestMinorVersion = 7;
 constexpr std::int64_t kMillisecondsPerSecond = 1000;
 
-// etcd makes the buckets that a file lacks, so they count as empty.
+// etcd creates missing buckets when it starts, so a missing bucket counts as empty.
 const SmallBucket& bucket_named(const SmallBuckets& buckets, std::string_view name) {
   static const SmallBucket none;
   const auto found = buckets.find(name);
@@ -42,7 +42,7 @@ const BucketValue* value_named(const SmallBuckets& buckets, std::string_view buc
   return found == values.end() ? nullptr : &found->second;
 }
 
-// At least 1, also if it is missing.
+// Returns the stored counter, but at least 1. A missing counter counts as 1.
 Result<std::uint64_t> counter_named(const SmallBuckets& buckets, std::string_view bucket,
                                     const std::string& key) {
   const BucketValue* value = value_named(buckets, bucket, key);
@@ -76,7 +76,7 @@ Result<void> check_storage_version(const SmallBuckets& buckets) {
                                   ", which this program does not know: use a later release"};
 }
 
-// A compaction that etcd had only begun counts, too. Our server removes what is left of it.
+// An unfinished compaction counts too. Our server then removes the remaining records.
 Result<void> import_revisions(const SmallBuckets& buckets, std::int64_t last_revision,
                               SnapshotHead& head) {
   std::int64_t compacted = -1;
@@ -94,7 +94,7 @@ Result<void> import_revisions(const SmallBuckets& buckets, std::int64_t last_rev
   return {};
 }
 
-// The cluster's time begins at 0. Each lease gets what a new leader of etcd would give it.
+// Cluster time starts at 0. Each lease gets the remaining TTL that a new etcd leader would give it.
 Result<void> import_leases(const SmallBuckets& buckets, SnapshotState& state) {
   lease::Lessor lessor;
   for (const auto& [key, value] : bucket_named(buckets, "lease")) {
@@ -114,7 +114,7 @@ Result<void> import_leases(const SmallBuckets& buckets, SnapshotState& state) {
   return {};
 }
 
-// etcd 3.4 takes names that its own later releases, and we, cannot send to a client.
+// etcd 3.4 accepts non-UTF-8 names, which neither later etcd nor Conclave can send to a client.
 Result<void> check_account_name(const std::string& name, std::uint64_t offset) {
   if (is_utf8(name)) return {};
   return Error{Errc::refused, "the name of a user or role at byte " + std::to_string(offset) +
@@ -142,8 +142,8 @@ Result<void> import_users(const SmallBuckets& buckets, auth::AccountsRecord& acc
   return {};
 }
 
-// Gives the role the rights that etcd gave it, in the form that Accounts keeps: sorted by key, and
-// with one permission for each range.
+// Gives the role the permissions that etcd gave it, in the form that Accounts keeps: sorted by key,
+// and with one permission for each range.
 void import_permissions(const StoredRole& stored, auth::RoleRecord& role,
                         std::vector<std::string>& warnings) {
   using authpb::Permission;
@@ -153,12 +153,12 @@ void import_permissions(const StoredRole& stored, auth::RoleRecord& role,
   bool has_void = false;
   bool has_merged = false;
   for (const Permission& given : sorted) {
-    // etcd 3.4 stores these. To etcd an empty key is above all keys, and to us below them.
+    // etcd 3.4 stores invalid ranges. An empty key sorts last in etcd but first here, so drop them.
     if (!auth::is_range(given) || !Permission::Type_IsValid(given.permtype())) {
       has_void = true;
       continue;
     }
-    // etcd may store a range again at each grant, and gives the rights of all copies.
+    // etcd may store a range again at each grant, and gives the permissions of all copies.
     Permission*& kept = by_range[{given.key(), given.range_end()}];
     if (kept == nullptr) {
       kept = role.add_permissions();
@@ -200,7 +200,7 @@ Result<void> import_accounts(const SmallBuckets& buckets, SnapshotHead& head,
   auth::AccountsRecord accounts;
   accounts.set_version(1);
   if (const BucketValue* enabled = value_named(buckets, "auth", "authEnabled")) {
-    // A doubt must not open the store to everybody.
+    // A damaged value must not be read as "off", which would open the store to everybody.
     if (enabled->bytes != "\1" && enabled->bytes != std::string(1, '\0')) {
       return damaged_at(enabled->offset, "authEnabled is neither 0 nor 1");
     }
@@ -215,7 +215,7 @@ Result<void> import_accounts(const SmallBuckets& buckets, SnapshotHead& head,
   return {};
 }
 
-// In both directions only CORRUPT moves along: it is about the data, and NOSPACE about a member.
+// Import and export keep only CORRUPT, which concerns the data. NOSPACE concerns one member.
 Result<void> import_alarms(const SmallBuckets& buckets, SnapshotHead& head) {
   replica::Alarms alarms;
   for (const auto& [key, value] : bucket_named(buckets, "alarm")) {
@@ -237,8 +237,8 @@ Result<void> export_alarms(const SnapshotHead& head, SmallBuckets& buckets) {
   return {};
 }
 
-// Leaves out the time that is left. An etcd that takes no checkpoints would grant only that much at
-// each renewal, while it promises the whole TTL.
+// Omits each lease's remaining time. An etcd without lease checkpoints would grant only that much
+// at each renewal, although it promises the whole TTL.
 void export_leases(const SnapshotState& state, SmallBuckets& buckets) {
   for (const lease::Record& record : state.leases) {
     StoredLease stored;
@@ -286,8 +286,8 @@ Result<SnapshotState> state_of(const SmallBuckets& buckets, std::int64_t last_re
   nobody.raise_level(kStatedLevel);
   head.set_membership(nobody.encode());
   head.set_version(format_version(kStatedLevel));
-  // The log goes on at etcd's index. A token names the index of its login, and a member would wait
-  // for a higher one, instead of telling the client to log in again.
+  // The log continues at etcd's index. An auth token contains the index of its login. If that were
+  // ahead of the log, a member would wait for it instead of telling the client to log in again.
   const Result<std::uint64_t> index = counter_named(buckets, "meta", "consistent_index");
   if (!index) return index.error();
   head.mutable_place()->set_index(*index);

@@ -13,9 +13,9 @@
 
 namespace conclave::lmdb {
 
-// LMDB maps the file, and a read beyond its end would kill the process. A file may be shorter than
-// its last page because no tree uses the pages at its end, or because it was cut. So lengthen it:
-// LMDB then reads zeros there, which are neither a valid tree nor a valid value.
+// LMDB maps the file, so a read beyond its end would kill the process. A file may lack its last
+// pages because they are unused, or because it was truncated. So this extends a short file: LMDB
+// then reads zeros there, which are neither a valid tree nor a valid value.
 Result<void> Environment::open(std::uint64_t map_bytes) {
   path = directory + std::string(kDataFile);
   if (::access(path.c_str(), F_OK) != 0) {
@@ -152,7 +152,7 @@ Result<void> Environment::commit(const mvcc::Batch& batch) {
   return {};
 }
 
-// LMDB moves its map, so no read may be under way.
+// Resizing moves LMDB's memory map, so this waits until no read is in flight.
 Result<void> Environment::enlarge_map() {
   std::unique_lock guard(reads_mutex);
   enlarging = true;

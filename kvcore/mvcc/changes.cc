@@ -86,8 +86,8 @@ void Changes::keep_event(mvccpb::Event&& event, std::size_t bytes) {
   events.events = std::vector<mvccpb::Event>();
 }
 
-// A batch that doubled again and again would in the end move half a million writes in one step.
-// Room that stays unused is never touched, and takes no memory.
+// Reserves space in large steps, because a batch that kept doubling would eventually move half a
+// million writes at once. Unused capacity is never touched, and so takes no memory.
 void Changes::make_room() {
   constexpr std::size_t kFactor = 128;
   const std::size_t more = std::min(store_->index_.size(), kFactor * total_);

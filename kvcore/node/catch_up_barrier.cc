@@ -29,11 +29,11 @@ bool CatchUpBarrier::holds(CoreQueue::Submission& submission) {
 void CatchUpBarrier::read_ended(const api::Outcome& outcome) {
   const std::optional<api::Refusal> refusal = outcome;
   is_reading_ = false;
-  // The alarm CORRUPT refuses all reads, and clearing it takes a write.
+  // The alarm CORRUPT refuses all reads, and clearing it takes a write, so let writes pass.
   if (!refusal || refusal == api::Refusal::corrupt) is_raised_ = false;
   for (Held& held : std::exchange(held_, {})) {
-    // After a change of the accounts, the call's connection may have been cut. Nothing was
-    // proposed, so a client that is still welcome may repeat the call.
+    // If the accounts have changed, the call's certificate may have been revoked. Nothing was
+    // proposed, so a client that is still allowed can safely retry.
     if (is_raised_ || held.accounts_revision != accounts_revision_()) {
       held.submission.done(api::Refusal::no_leader);
     } else {

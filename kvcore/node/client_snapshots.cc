@@ -9,7 +9,7 @@
 
 namespace conclave::server {
 
-// Reads the pieces of one snapshot in the background, and ends them with the seal.
+// Reads the chunks of one snapshot in the background, and ends them with the seal.
 class ClientSnapshots::Pieces final : public SnapshotPieces,
                                       public std::enable_shared_from_this<Pieces> {
  public:
@@ -36,7 +36,7 @@ class ClientSnapshots::Pieces final : public SnapshotPieces,
     if (!runs) done(Error{Errc::cancelled, "the server is stopping"});
   }
 
-  // Closes the snapshot if the client has not asked for a piece since `time`. Returns whether it is
+  // Closes the snapshot if the client has not asked for a chunk since `time`. Returns whether it is
   // closed.
   bool close_if_idle_since(Instant time) {
     const std::lock_guard guard(mutex_);

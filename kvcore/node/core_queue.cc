@@ -81,7 +81,7 @@ void CoreQueue::detach() {
   changed_.notify_all();
 }
 
-// The packets become events, which the next drive() finds without being woken.
+// The packets are posted as events. The caller calls drive() next, so no wake-up is needed.
 void CoreQueue::take_input() {
   std::shared_ptr<transport::Inbox> inbox;
   {

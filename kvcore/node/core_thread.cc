@@ -200,7 +200,7 @@ void CoreThread::run() {
     let_go();
   }
   queue_.close(taken_);
-  // These events still have to run: they may open streams or report failures.
+  // The remaining events must still run, because they may open streams or report failures.
   for (const CoreQueue::Event& event : taken_.events) event();
   for (const CoreQueue::Submission& submission : taken_.submissions) {
     submission.done(api::Refusal::stopped);
@@ -244,7 +244,7 @@ CoreThread::Sync CoreThread::sync_here(const Host& host) {
     return Sync::none;
   }
   const std::vector<replica::Output::LogWrite> writes = disk_order_.take_log_writes(false);
-  if (has_answered_ && host.flush) host.flush();  // or they would wait for this sync
+  if (has_answered_ && host.flush) host.flush();  // so that responses do not wait for this sync
   const std::uint64_t number = queue_.begin_sync();
   const std::optional<std::uint64_t> persisted = log_thread_->write_here(writes);
   if (!queue_.end_sync(number)) {
@@ -266,7 +266,7 @@ void CoreThread::let_go() {
     } else if (const auto deadline = replica_->next_deadline()) {
       next_step = std::min(next_step, now + (*deadline - BootClock::now()));
     }
-    // Nothing tells the core that a response has room again.
+    // The core is not notified when memory for a response becomes free, so it polls.
     constexpr std::chrono::milliseconds kRoomPause{2};
     if (replica_->has_long_reads()) next_step = std::min(next_step, now + kRoomPause);
   }
@@ -347,8 +347,8 @@ void CoreThread::tick(Instant now) {
   if (links_ != nullptr) links_->report_chunks(*replica_);
   replica_->tick(now);
   // Streams end with `unhealthy`, because etcd's Go client then resumes its watches at another
-  // member. After `no_leader` it would end them. The last tick of a stall ends the streams that
-  // WatchSinks::open() has held back since the tick before.
+  // member; after `no_leader` it would give up. Streams are also closed on the tick that ends a
+  // stall, because WatchSinks::open() has left new streams inactive since the previous tick.
   if (was_behind || replica_->stall().is_behind) watch_sinks_.close_all(api::Refusal::unhealthy);
   if (status_.is_cut_off) barrier_.raise();
   status_.report_changes(*replica_, notice_);
@@ -379,7 +379,7 @@ void CoreThread::update_marks() {
   }
 }
 
-// A check in each sync would slow down every write. So a member goes on for a moment.
+// Checking at each sync would slow down every write, so a deleted directory is noticed a bit late.
 void CoreThread::check_directory(Instant now) {
   constexpr Duration kPause = std::chrono::milliseconds(250);
   if (now - directory_checked_at_ < kPause || is_checking_directory_.exchange(true)) return;
@@ -442,8 +442,8 @@ void CoreThread::take_arrived(std::shared_ptr<ArrivedSnapshot> arrived) {
                              BootClock::now());
 }
 
-// Runs `see_to_files` on the store's thread. Only then may another snapshot arrive, since its files
-// have the same names.
+// Runs `see_to_files` on the store's thread. The next snapshot may arrive only afterwards, because
+// it uses the same file names.
 void CoreThread::end_arrival(std::function<Result<void>()> see_to_files) {
   store_thread_->run_soon([this, arrived = std::exchange(arrived_, {}),
                            see_to_files = std::move(see_to_files)]() mutable -> Result<void> {

@@ -141,7 +141,7 @@ class CoreThread final : public Node {
                           [this] { return reported_accounts_; }};
   bool stopping_ = false;
   bool ignores_peers_ = false;  // messages from other members are ignored
-  bool has_answered_ = false;   // in this drive(); watch events count
+  bool has_answered_ = false;   // this drive() has produced responses or watch events
   CoreQueue::Work taken_;
   replica::DiskOrder disk_order_;
   std::vector<Abandoned> abandoned_;

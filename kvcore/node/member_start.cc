@@ -71,10 +71,9 @@ Result<bool> is_to_be_forced(const NodeOptions& options, const DataDirectory& di
   return was_forced ? Result<bool>(!*was_forced) : was_forced;
 }
 
-// The revision can be a little ahead of the clock, as after a restore by a machine whose clock is
-// ahead of this one's. The fixed bump would then put the fences twelve days ahead of every clock,
-// and above those of the next restore. One minute's worth still covers 60 million writes that only
-// the lost members had.
+// The revision can be slightly ahead of the clock, for example after a restore on a host with a
+// fast clock. The fixed bump would then put fencing tokens twelve days ahead, above those of the
+// next restore. So bump by one minute, which still covers 60 million writes of the lost members.
 std::int64_t bump_for_force(const NodeOptions& options, std::int64_t revision) {
   using namespace std::chrono_literals;
   const auto now = std::chrono::system_clock::now();
@@ -132,7 +131,7 @@ class Start {
   OpenedMember member_;
   std::optional<Identity> written_;      // what the file `member` says
   std::optional<LogMetadata> metadata_;  // empty: there is no log
-  bool is_known_ = false;                // the directory has said whose it is
+  bool is_known_ = false;                // the directory has revealed the member's identity
   bool is_forced_ = false;               // --force-new-cluster is still to be carried out
 };
 
@@ -215,7 +214,7 @@ Result<void> Start::read_marks() {
 
 Result<void> Start::open_all() {
   if (Result<void> opened = open_parts(); !opened) return opened;
-  // Completes a --force-new-cluster that has reached only the log.
+  // Completes a --force-new-cluster that was interrupted after it had written its log entry.
   const auto completed =
       replica::apply_force_new_cluster(*member_.store, member_.recovered.entries);
   if (Result<void> stored = commit_durably(completed, *member_.store); !stored) return stored;
@@ -229,14 +228,14 @@ Result<void> Start::open_all() {
     if (auto wrote = directory_.write_member(encode(member_.identity)); !wrote) return wrote;
     written_ = member_.identity;
   }
-  // The store may not have the entry yet that adds a second member.
+  // The entry that adds a second member may be in the log, but not yet in the store.
   const bool may_grow = changes_members_after(0, member_.recovered.entries);
   if (Result<void> made = make_replica(); !made || may_grow) return made;
   return check_not_alone(options_, member_.replica->state().membership());
 }
 
-// Opens store and log, and checks that they fit together. Makes neither before it is certain that
-// the missing one was not lost.
+// Opens the store and the log, and checks that they match. If either is missing, it is created only
+// once it is certain that it was not lost.
 Result<void> Start::open_parts() {
   const auto resumed = directory_.resume_installation();
   if (!resumed) return resumed.error();
@@ -321,7 +320,7 @@ Result<void> Start::begin_without_log(const replica::FoundParts& parts) {
         "its log and the file member, or a restore into it did not finish. Put them back; or "
         "empty the directory, and restore a snapshot or add the member to its cluster anew");
   }
-  // What is left of the log tells more exactly what has happened, and would keep a new one out.
+  // Remains of the log give a more exact error, and would also prevent creating a new log.
   wal::PosixDisk disk;
   const Result<wal::Recovery> rest = wal::read_log(disk, directory_.log(), std::nullopt);
   if (!rest && rest.error().code == Errc::corrupt) return rest.error();
@@ -364,8 +363,8 @@ Result<void> Start::check_still_empty() const {
                                   " was filled while this member waited: start it again"};
 }
 
-// The log is the first file to be written. Its metadata say that the member has no vote, so no
-// crash can leave the identity without that fact; open_parts() sets the mark from them.
+// The log is written first, and its metadata say that the member must not vote. So no crash can
+// leave an identity without that restriction. open_parts() sets `repairing` from the metadata.
 Result<void> Start::begin_recovery(const replica::EmptyStart& start) {
   member_.identity = recovered_identity(start);
   if (auto checked = check_no_former_log(options_, directory_, member_.identity); !checked) {
@@ -379,9 +378,9 @@ Result<void> Start::begin_recovery(const replica::EmptyStart& start) {
   return {};
 }
 
-// Programs below kStatedLevel wrote neither the founders nor --force-new-cluster into the log. The
-// flags name the founders if they give the cluster's id. And nothing was forced if the member has
-// done nothing yet, or has always been alone.
+// Releases below kStatedLevel recorded neither the founders nor --force-new-cluster in the log. The
+// flags name the right founders if they yield the cluster's id. The cluster cannot have been forced
+// if the member has done nothing yet, or has always been alone.
 void Start::infer_founders() {
   const wal::Recovered& log = member_.recovered;
   if (!metadata_ || !metadata_->founders.empty() ||
@@ -430,8 +429,8 @@ void Start::note_given_up(const replica::Membership& before) {
          "its data. Never start one of them with its old data again, and remove the flag");
 }
 
-// A copy of the directory has the mark `alone` too, and would run as the real member in spite of
-// the option. So the mark records that the member's address has led to it.
+// A copy of the directory has the mark `alone` too, so it would ignore --force-new-cluster and run
+// as the real member. To detect a copy, the mark records that the peer URL once pointed here.
 Result<void> Start::notice_copy() {
   constexpr std::uint64_t kWasAtItsAddress = 2;
   if (!options_.force_new_cluster || is_forced_) return {};
@@ -444,7 +443,7 @@ Result<void> Start::notice_copy() {
   if (leads_here(options_, self->peer_urls)) {
     return was_there ? Result<void>() : directory_.set(Mark::alone, kWasAtItsAddress);
   }
-  // A member that is alone can give up nobody by mistake.
+  // In a cluster of one, forcing again is safe, because there are no other members to remove.
   is_forced_ = was_there && members->all().size() == 1;
   if (!was_there || is_forced_) return {};
   return Error{Errc::refused,
@@ -454,8 +453,8 @@ Result<void> Start::notice_copy() {
                    mark};
 }
 
-// The revisions follow the clock, as after a restore. So fences rise whatever the other members
-// have issued, and whichever member was forced or restored before.
+// The revision is raised to the current time, as after a restore. So fencing tokens keep rising,
+// whatever the lost members have issued, and whichever member was forced or restored before.
 raft::Entry Start::forcing_entry(const StateMachine& state, raft::LogPosition last) const {
   const replica::Member self = replica_options(options_, member_.identity).self;
   const replica::Member* stored = state.membership().find(self.id);
@@ -465,11 +464,11 @@ raft::Entry Start::forcing_entry(const StateMachine& state, raft::LogPosition la
       choose_peer_urls(options_, stored != nullptr ? *stored : self));
 }
 
-// The log gets the decision first, so that a store that is made from the log has it, too.
+// The entry goes into the log first, so that a store that is rebuilt from the log has it too.
 Result<void> Start::force() {
   const Result<replica::Membership> before = StateMachine::stored_membership(*member_.store);
   if (!before) return before.error();
-  // Under an orchestrator, the members without data get the flag along with the one that has them.
+  // An orchestrator passes the flag to all members, including those that have no data.
   if (member_.repairs && !(options_.is_state_auto && before->empty())) {
     return Error{Errc::refused,
                  "--force-new-cluster: this member was damaged and does not have all data again; "
@@ -503,7 +502,7 @@ Result<void> Start::force() {
   return directory_.mark_alone();
 }
 
-// Goes on with what the store has. The new log comes last: until it is there, the old one is lost.
+// Continues from the store alone. The new log comes last, so after a crash it still counts as lost.
 Result<void> Start::force_without_log() {
   StateMachine before(*member_.store);
   if (Result<void> loaded = before.load(); !loaded) return loaded;
@@ -535,15 +534,15 @@ Result<void> Start::make_replica() {
   member_.replica = *std::move(replica);
   const Result<std::string> halted_in = read_file(directory_.path_of(Mark::halted));
   if (!halted_in) return {};
-  // A halted member enters no new term. If this one has, an earlier release has run since.
+  // A halted member enters no new term. So a higher term means that an older release has run since.
   const raft::Term term = std::strtoull(halted_in->c_str(), nullptr, 10);
   if (term != 0 && member_.replica->raft().term() > term) return directory_.clear(Mark::halted);
   member_.replica->halt();
   return {};
 }
 
-// Empty if the member is alone. The store knows that better than the flags and the log, which may
-// still describe the founders.
+// Returns the peers' URLs, or none if the member is alone. The store is trusted over the flags and
+// the log, which may still describe the founders.
 std::vector<std::string> Start::urls_for_repair() const {
   replica::Membership known;
   if (member_.store != nullptr) {
@@ -588,7 +587,7 @@ Result<void> Start::repair(const Error& damage) {
         "with --force-new-cluster");
   }
   if (cluster->membership.removed(self.member_id)) return removed();
-  // The file `member` must outlast the log, which may be the only one to have the identity.
+  // Write the file `member` before moving the log aside, since only the log may have the identity.
   if (Result<void> wrote = directory_.write_member(encode(self)); !wrote) return wrote;
   member_.recovered = {};
   member_.store.reset();
@@ -614,7 +613,7 @@ Result<void> Start::recover_again_if_refused() {
   if (!cluster) return cluster.error();
   const auto recorded = incarnation_to_take_over(*cluster, self.member_id, self.data_incarnation);
   if (!recorded || cluster->cluster_id != self.cluster_id) return {};
-  // The survey asks all peers, and waits while any of them has another process as this member.
+  // The survey asks all peers, and waits while another process is connected as this member.
   if (survey_) {
     const Result<replica::EmptyStart> start = survey_();
     if (!start) return start.error();

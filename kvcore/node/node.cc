@@ -55,8 +55,8 @@ replica::Options replica_options(const NodeOptions& options, const Identity& ide
 
 namespace {
 
-// The others may be starting at the same time as this member. Under `auto` it waits for them
-// without a limit, as an empty member does.
+// The other members may still be starting, so retry. With --initial-cluster-state=auto, there is no
+// time limit.
 Result<ClusterDescription> ask_with_retries(const NodeOptions& options,
                                             const std::vector<std::string>& urls) {
   constexpr int kElectionTimeouts = 10;
@@ -76,8 +76,8 @@ Result<ClusterDescription> ask_with_retries(const NodeOptions& options,
   }
 }
 
-// A start tidies the directory before it opens store and log. That would take a snapshot away from
-// a running member that is receiving it.
+// A start cleans up the directory before it locks the store and the log. If another process uses
+// the directory, that would delete a snapshot that it is receiving. So check the locks first.
 Result<void> check_not_in_use(const DataDirectory& directory) {
   for (const std::string& part : {directory.store(), directory.log()}) {
     const auto lock = wal::PosixDisk().lock_directory(part);
@@ -86,7 +86,7 @@ Result<void> check_not_in_use(const DataDirectory& directory) {
   return {};
 }
 
-// A restore makes the log in the data directory, and so does a first start without the flag.
+// A restore puts the log in the data directory, and so does a first start without --wal-dir.
 void note_unused_wal_dir(const NodeOptions& options, const DataDirectory& directory) {
   std::error_code error;
   if (options.wal_dir.empty() || std::filesystem::is_symlink(directory.log(), error)) return;
@@ -102,9 +102,9 @@ transport::Options link_options(const NodeOptions& options, const Identity& iden
   result.self = {identity.cluster_id, identity.member_id, identity.data_incarnation, lineage};
   result.listen_urls = options.listen_peer_urls;
   result.tls = options.peer_tls;
-  // The members that this one has given up must learn so, also once their certificates are revoked.
+  // Members removed by --force-new-cluster must be told so, even if their certificates are revoked.
   result.tls.refuses_in_calls = identity.given_up != 0 || lineage != 0;
-  // Not by this member's own limit: an entry may come from a member that has, or had, a higher one.
+  // Do not use this member's own limit: an entry may come from a member with a higher limit.
   result.packet_bytes_max = kHighestRequestLimitBytes + kOverheadBytes;
   return result;
 }

@@ -13,7 +13,7 @@
 
 namespace conclave::server {
 
-// What the threads use; it lives as long as the last of them.
+// The state that the worker threads share. It lives until the last of them has ended.
 struct PasswordThread::Shared {
   Shared(Options given, Done tell) : options(std::move(given)), done(std::move(tell)) {}
 
@@ -50,7 +50,7 @@ class PasswordThread::Worker {
   void add(Job job) {
     const std::lock_guard guard(mutex_);
     std::deque<Job>& jobs = waiting_[job.caller.user];
-    // Jobs must not pile up while the thread is busy with one hash for long.
+    // Drop expired jobs, so that they do not pile up behind one slow hash.
     const Instant now = BootClock::now();
     while (!jobs.empty() && jobs.front().deadline <= now) jobs.pop_front();
     jobs.push_back(std::move(job));
@@ -116,7 +116,7 @@ void PasswordThread::run_soon(Job job) {
   int cost = job.hash.empty() ? shared_->options.bcrypt_cost : bcrypt_cost_of(job.hash);
   if (shared_->is_too_costly(job) || shared_->checker.knows(job.password, job.hash)) cost = 0;
   const auto start = [&] { workers_.emplace(cost, Worker::start(shared_)); };
-  // If no thread can be started, the one that exists from the beginning does the job.
+  // If no thread can be started, use worker 0, which always exists.
   if (!workers_.contains(cost) && !try_to_start(start)) cost = 0;
   workers_.at(cost)->add(std::move(job));
 }

@@ -274,7 +274,7 @@ std::optional<transport::LinkRefusal> PeerLinks::refuse(const transport::Identit
                                 refusal->is_given_up ? self_.incarnation : 0};
 }
 
-// Final, since the cluster's level never falls: a program below it ends with this reason.
+// The refusal is final, because the cluster's level never falls. The peer exits with this reason.
 std::optional<transport::LinkRefusal> PeerLinks::refuse_level(transport::MemberId peer,
                                                               Level level) {
   const std::lock_guard guard(mutex_);

@@ -15,7 +15,7 @@
 namespace conclave::server {
 namespace {
 
-// Under `new`, a silent peer only delays the founding, so its answer is not awaited for long.
+// In the cluster state `new`, a silent peer only delays the founding, so its timeout is short.
 constexpr std::chrono::seconds kSurveyTimeoutForNew{1};
 constexpr std::chrono::seconds kSurveyTimeoutForAuto{3};
 // The pause between two rounds of questions grows by one step with each round.
@@ -115,8 +115,8 @@ Result<replica::EmptyStart> PeerSurvey::run(const transport::Options& links) {
 }
 
 Result<void> PeerSurvey::ask() {
-  // Under `new`, silence lets a member found. So a peer's last answer stands until its next one, or
-  // a restart of the peer that has the data would be enough for a second cluster.
+  // With `new`, a member founds a cluster if its peers are silent. So keep each peer's last
+  // response. Otherwise a restart of the peer that has the data could lead to a second cluster.
   if (options_.is_state_auto) {
     for (replica::ListedPeer& peer : peers_) peer.answer.reset();
   }
@@ -142,7 +142,7 @@ Result<void> PeerSurvey::ask() {
       [this] { return keeps_waiting(); });
 }
 
-// Only these texts tell a refused certificate from a name that does not resolve.
+// Logs each distinct failure, since only its text tells a refused certificate from a DNS error.
 void PeerSurvey::report_failures() {
   for (const std::string& failure : failures_) {
     if (reported_.size() >= kSurveyFailuresMax || !options_.notice) return;
@@ -171,7 +171,7 @@ std::vector<std::string> outlasting_peers(const replica::Membership& restored, s
     if (told && outlasts_restore(told->membership, restored, *own)) found.push_back(urls[url]);
     return false;
   };
-  // A member that does not answer is usually lost.
+  // Errors are ignored, because a member that does not respond is usually lost for good.
   (void)transport::ask_for_descriptions(urls, files, std::chrono::seconds(2), take, {});
   return found;
 }

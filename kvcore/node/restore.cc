@@ -26,7 +26,7 @@ namespace fs = std::filesystem;
 
 using Time = std::chrono::system_clock::time_point;
 
-// A machine that has lost its time begins in 1970 or in 2000.
+// A host whose clock was reset starts in 1970 or 2000, so earlier times count as wrong.
 constexpr std::chrono::sys_days kEarliest = std::chrono::year(2025) / 1 / 1;
 
 std::int64_t microseconds_of(Time time) {
@@ -40,14 +40,14 @@ bool can_follow_clock(std::int64_t revision, Time time) {
 std::pair<std::int64_t, replica::Dating> bump_for(std::int64_t revision,
                                                   const FirstRevision& first) {
   if (first.bump) return {*first.bump, replica::Dating::done};
-  // The fixed bump would put a revision that follows the clock twelve days ahead of it.
+  // If the revision already tracks the clock, the fixed bump would put it twelve days ahead.
   if (revision >= microseconds_of(kEarliest) && !can_follow_clock(revision, first.time)) {
     return {1, replica::Dating::required};
   }
   return {bump_to_time(revision, first.time), replica::Dating::wanted};
 }
 
-// Joins the reader's commits of a MiB each, since every commit waits for the disk.
+// Merges the reader's 1 MiB commits into larger batches, since every commit waits for the disk.
 class BatchedCommits final : public etcd_snapshot::NullStorage {
  public:
   explicit BatchedCommits(mvcc::Storage& storage) : storage_(&storage) {}
@@ -70,7 +70,7 @@ class BatchedCommits final : public etcd_snapshot::NullStorage {
   mvcc::Batch batch_;
 };
 
-// The log begins after the snapshot and names no founders, so no store is ever made from it alone.
+// The log starts after the snapshot and lists no founders, so the store is never rebuilt from it.
 Result<void> make_log(const DataDirectory& directory, const Identity& identity,
                       const replica::SnapshotHead& head) {
   wal::PosixDisk disk;

@@ -25,7 +25,7 @@ namespace {
 
 constexpr std::size_t kInputChunkBytes = 1 << 20;
 constexpr std::size_t kBeginningBytes = 20;
-// How often a wait looks whether it is to stop.
+// The interval at which a wait checks the stop token.
 constexpr std::chrono::milliseconds kInputPollInterval{50};
 
 Error input_failure(const std::string& what) {
@@ -79,7 +79,7 @@ Result<void> SnapshotInput::prepare(Use use) {
     return Error{Errc::refused, std::string("this file is compressed; unpack it with ") + unpacker};
   }
   const bool is_of_etcd = etcd_snapshot::bolt::has_magic(beginning_);
-  // Our format begins with the kind of its head.
+  // A Conclave snapshot begins with the byte 1, the kind of its head frame.
   if (!is_of_etcd && !beginning_.empty() && beginning_.front() != '\1') {
     if (beginning_.size() < kBeginningBytes) {
       return Error{Errc::corrupt, "this is not a snapshot, or it is damaged: it ends at byte " +
@@ -93,8 +93,8 @@ Result<void> SnapshotInput::prepare(Use use) {
   return is_of_etcd ? check_etcd_file(use == Use::describe) : Result<void>();
 }
 
-// A running etcd holds this lock, and reuses the pages of its file. Where the file system has no
-// locks, no etcd runs.
+// A running etcd holds this lock, and overwrites pages of its file. Other errors of flock() are
+// ignored, because etcd cannot run on a file system without locks.
 Result<void> SnapshotInput::wait_for_lock() const {
   std::chrono::milliseconds waited{0};
   while (::flock(file_.get(), LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
@@ -123,7 +123,7 @@ Result<void> SnapshotInput::read(std::uint64_t offset, std::size_t count, std::s
   return note_progress(count);
 }
 
-// Appends fewer bytes only at the end.
+// Appends `count` bytes to `out`, or fewer at the end of the input.
 Result<void> SnapshotInput::read_pipe(std::size_t count, std::string& out) {
   const std::size_t before = out.size();
   out.resize(before + count);
@@ -157,7 +157,7 @@ Result<void> SnapshotInput::read_through(std::string_view step,
   }
 }
 
-// The copy has no name, so it goes with the process.
+// The copy is unlinked at once, so it disappears when the process ends.
 Result<void> SnapshotInput::copy_to_temporary_file() {
   std::error_code error;
   const std::string folder = std::filesystem::temp_directory_path(error).string();
@@ -177,8 +177,8 @@ Result<void> SnapshotInput::copy_to_temporary_file() {
   return all;
 }
 
-// Hashes first, since that brings the file into the cache in order. But a fault in the pages is
-// reported first, since it has a place.
+// Hashes first, because that sequential read fills the page cache. But damage in the pages is
+// reported before a wrong hash, because that error has a byte offset.
 Result<void> SnapshotInput::check_etcd_file(bool counts_keys) {
   bool is_whole = true;
   if (!is_hash_checked_ && etcd_snapshot::ends_with_sha256(size())) {
@@ -289,7 +289,7 @@ Error SnapshotInput::wrong_hash() const {
                              ", for the bytes before it"};
 }
 
-// Errors of files name their own path.
+// Prefixes the message with the path, except for I/O errors, which already contain it.
 Error SnapshotInput::with_path(Error error) const {
   if (error.code != Errc::io) error.message = path_ + ": " + error.message;
   return error;

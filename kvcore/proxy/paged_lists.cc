@@ -16,7 +16,7 @@ using etcdserverpb::RangeRequest;
 constexpr std::uint64_t kListPageBytes = 4 << 20;
 constexpr std::int64_t kListPageGrowth = 16;  // since long values may follow short ones
 constexpr std::uint64_t kBytesOfListedKey = 32;
-// Nothing tells that a response has room again.
+// There is no notification when memory for a response becomes free, so poll at this interval.
 constexpr Duration kListRoomPause = std::chrono::milliseconds(5);
 constexpr Duration kListTimeout = std::chrono::seconds(60);
 
@@ -44,7 +44,7 @@ void PagedLists::begin(const api::RangeCall& call, api::ResponseRoom& room, Done
   by_response_[call.response] = id;
   list.request = *call.request;
   list.request.set_limit(kFirstPageKeys);
-  // The same order, but with it named, etcd reads the whole range for each page.
+  // NONE gives the same order. With an explicit order, etcd reads the whole range for each page.
   if (is_unfiltered_in_key_order(list.request)) list.request.set_sort_order(RangeRequest::NONE);
   read(id, list);
 }
@@ -89,7 +89,7 @@ void PagedLists::take_page(Id id, List& list, const etcdserverpb::RangeResponse&
     *response.mutable_header() = page.header();
     if (asked.revision() <= 0) list.request.set_revision(page.header().revision());
   }
-  constexpr std::int64_t kKeysPerPart = 256;  // that the room packs at a time
+  constexpr std::int64_t kKeysPerPart = 256;  // records between two calls of grew()
   for (const mvccpb::KeyValue& record : page.kvs()) {
     *response.add_kvs() = record;
     list.bytes += listed_bytes(record);
@@ -169,7 +169,7 @@ void PagedLists::abandon(const google::protobuf::Message* response) {
   reader_.abandon(list.stage == Stage::whole ? response : list.page.get());
 }
 
-// Call it once the reads under way are answered.
+// Call it once the reads in flight are answered.
 void PagedLists::stop() {
   while (!lists_.empty()) end(lists_.begin()->first, api::Refusal::stopped);
 }

@@ -1,5 +1,5 @@
-// Offers: where the leader and one follower are a quorum, that follower commits without waiting to
-// be told. DESIGN.md has the argument.
+// Offers: if the leader and one follower form a quorum, the follower may commit the entries that
+// the leader has synced, without waiting for the commit index. DESIGN.md explains why that is safe.
 #include <algorithm>
 
 #include "conclave/base/check.h"
@@ -26,7 +26,7 @@ bool Node::takes_offers(NodeId follower) const {
 void Node::offer_persisted() {
   if (log_.persisted() <= maybe_committed() || withheld_ > log_.applied()) return;
   for (const auto& [id, progress] : progress_) {
-    // Reads wait for the offer, so make none for a follower that is away or awaits a snapshot.
+    // Reads wait for the offered index, so skip followers that are unreachable or await a snapshot.
     if (!takes_offers(id) || progress.state() != ProgressState::replicate) continue;
     offer_ = log_.persisted();
     send_append(id);
@@ -38,12 +38,12 @@ void Node::withhold_offers() {
   withheld_ = log_.last_index();
 }
 
-// An offer counts until the leadership ends, whatever has become of the conditions for making it.
+// An offer stays valid until the leadership ends, even if the conditions for it no longer hold.
 Index Node::maybe_committed() const {
   return std::max(log_.committed(), offer_);
 }
 
-// Returns whether the offer is news. Beyond `matched`, this log may differ from the leader's.
+// Returns true if the offer is new. Beyond `matched`, this log may differ from the leader's.
 bool Node::accept_offer(Index offer, Index matched) {
   const Index accepted = std::min(offer, matched);
   if (voteless_ || accepted <= offer_) return false;

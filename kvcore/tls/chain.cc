@@ -63,9 +63,9 @@ int check_certificate(X509* certificate, bool is_trusted, Purpose purpose, std::
 // Checks that path[at] has signed the certificate before it, and may vouch for all before it.
 int check_issuer(const Path& path, std::size_t at) {
   X509* issuer = path[at];
-  // Only the operator can make a certificate without basic constraints a CA. It must be of version
-  // 1, which has no extensions, or claim in another way to sign certificates. Otherwise a client
-  // whose own certificate is listed as trusted could issue one for any user.
+  // An issuer without basic constraints is accepted only if the operator lists it as trusted. It
+  // must also be of version 1, which has no extensions, or otherwise claim to sign certificates.
+  // Without that, a client whose own certificate is trusted could issue one for any user.
   const bool is_old_root = at + 1 == path.size() && (X509_get_version(issuer) < X509_VERSION_3 ||
                                                      X509_check_ca(issuer) != 0);
   if (!is_old_root && (X509_get_extension_flags(issuer) & EXFLAG_CA) == 0) {
@@ -109,7 +109,7 @@ bool has_valid_policies(const Path& path) {
   return result == X509_PCY_TREE_VALID;
 }
 
-// Begins at the trusted end, so that no key is used before a trusted one has vouched for it.
+// Starts at the trusted end, so that no key is used before a trusted key has vouched for it.
 ChainVerdict verify_path(const Path& path, Purpose purpose, std::time_t now) {
   std::time_t valid_until = std::numeric_limits<std::time_t>::max();
   for (std::size_t at = path.size(); at-- > 0;) {

@@ -20,15 +20,15 @@
 namespace conclave::tls {
 namespace {
 
-// It is freed together with its context, which handshakes under way may still use after it was
-// replaced.
+// The client check of one TLS context. It is freed with that context, which handshakes in flight
+// may still use after a reload has replaced it.
 struct ClientCheck {
   ClientCheck(ClientRules given, std::function<void(const std::string&)> tell)
       : rules(std::move(given)), on_refused(std::move(tell)) {}
 
   const ClientRules rules;
   const std::function<void(const std::string&)> on_refused;
-  std::atomic<std::time_t> reported_in{0};  // the number of a period of ten seconds
+  std::atomic<std::time_t> reported_in{0};  // the last ten-second period with a report
   std::once_flag is_restored;
 };
 
@@ -47,8 +47,8 @@ void attach_caller(SSL* ssl, int slot, const std::string& address) {
   CONCLAVE_CHECK(kept == 1, "OpenSSL keeps no data for a connection");
 }
 
-// Where a connection keeps its TlsCaller. From the first call on, OpenSSL reports each connection
-// that is made or freed.
+// Returns the ex_data index of a connection's TlsCaller. After the first call, OpenSSL calls back
+// whenever a connection is created or freed.
 int caller_slot() {
   static const int slot = SSL_get_ex_new_index(
       0, nullptr,
@@ -106,13 +106,13 @@ int verify_client(X509_STORE_CTX* handshake, void* argument) {
     caller_of(ssl)->refused_certificate = check.rules.explain(shown, verdict.fault);
     return 0;
   }
-  // The time travels in the session's tickets, also in those that are issued after a resumption.
+  // Store the expiry in the session's tickets. Tickets issued after a resumption inherit it.
   return SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), &verdict.valid_until,
                                          sizeof(verdict.valid_until));
 }
 
-// A ticket that is ignored leads to a full handshake. Only the time needs a check: when the files
-// change there is a new context, which cannot read the tickets of this one.
+// An ignored ticket leads to a full handshake. Only the expiry needs a check: if the files change,
+// a new context is created, which cannot decrypt the old tickets.
 SSL_TICKET_RETURN verify_ticket(SSL*, SSL_SESSION* session, const unsigned char*, std::size_t,
                                 SSL_TICKET_STATUS status, void*) {
   const bool is_read = status == SSL_TICKET_SUCCESS || status == SSL_TICKET_SUCCESS_RENEW;
@@ -147,8 +147,8 @@ void attach_check(SSL_CTX* context, int slot, std::unique_ptr<ClientCheck> check
   CONCLAVE_CHECK(kept == 1, "OpenSSL keeps no data for a context");
 }
 
-// Where a context keeps its check. From the first call on, OpenSSL reports each context that is
-// made or freed.
+// Returns the ex_data index of a context's ClientCheck. After the first call, OpenSSL calls back
+// whenever a context is created or freed.
 int check_slot() {
   static const int slot = SSL_CTX_get_ex_new_index(
       0, nullptr,

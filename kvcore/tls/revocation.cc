@@ -53,7 +53,7 @@ std::optional<RevocationRule> rule_in(const std::string_view entry) {
   }
   const auto before = parse_integer<std::time_t>(take_until(rest, '/'));
   if (!before || *before < 0 || rest.empty()) return {};
-  // An entry of any other kind differs from the revocation of a name.
+  // An unknown kind is rejected below, since it cannot equal the text from revocation_of_name().
   const std::string spelt =
       kind == "host" ? revocation_of_host(rest, *before) : revocation_of_name(rest, *before);
   if (entry != spelt) return {};

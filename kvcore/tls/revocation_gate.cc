@@ -4,8 +4,8 @@
 
 namespace conclave::tls {
 
-// The list is looked at here too, because it may have grown since the handshake, and because a
-// resumed session has had no check of its certificate.
+// Checks the list again, because the list may have grown since the handshake, and because a resumed
+// TLS session skips the certificate check.
 RevocationGate::Pass::Pass(std::shared_ptr<RevocationGate> gate, CertificateFacts certificate,
                            std::function<void()> cut)
     : gate_(std::move(gate)), certificate_(std::move(certificate)), cut_(std::move(cut)) {

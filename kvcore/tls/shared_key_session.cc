@@ -58,7 +58,7 @@ SharedKeySession::SharedKeySession(Role role, std::string key) : key_(std::move(
     SSL_set_psk_server_callback(ssl, copy_shared_key);
     SSL_set_accept_state(ssl);
   } else {
-    // It trusts no CA, so a server that shows a certificate instead of the key is refused.
+    // The client trusts no CA, so it refuses a server that shows a certificate instead of the key.
     SSL_set_verify(ssl, SSL_VERIFY_PEER, nullptr);
     SSL_set_psk_client_callback(ssl, name_shared_key);
     SSL_set_connect_state(ssl);

@@ -45,7 +45,7 @@ Validity validity_of_chain(const std::string& pem) {
   const X509* last = chain.front().get();
   Validity all = validity_of(*last);
   for (std::size_t length = 1; length < chain.size() && !has_issued(last, last); ++length) {
-    // A renewed issuer may stand beside its predecessor, and a client takes the one that is valid.
+    // The file may have both an old and a renewed issuer. A client uses whichever is valid.
     const X509* issuer = nullptr;
     for (const auto& each : chain) {
       if (!has_issued(each.get(), last)) continue;
@@ -57,7 +57,7 @@ Validity validity_of_chain(const std::string& pem) {
     last = issuer;
     const Validity own = validity_of(*issuer);
     const std::time_t not_before = std::max(all.not_before, own.not_before);
-    // Some authorities end a new certificate together with its issuer, which then decides.
+    // Some CAs let a certificate expire together with its issuer. Then use the issuer's lifetime.
     if (own.not_after <= all.not_after) all = own;
     all.not_before = not_before;
   }

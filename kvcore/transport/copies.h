@@ -18,7 +18,7 @@ struct LinkEnd {
   bool is_dialled = false;     // true if this member opened the link
 };
 
-// Distinguishes a peer from its copies, such as a cloned machine with the same identity. The real
+// Distinguishes a peer from its copies, such as a cloned host with the same identity. The real
 // peer is the process that answers at the address that this member dials. While nobody answers
 // there, any caller is accepted, because the peer may have moved.
 class Copies {

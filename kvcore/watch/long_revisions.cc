@@ -66,7 +66,7 @@ std::shared_ptr<const LongRevisions::Responses> LongRevisions::step(const Wanted
   return responses;
 }
 
-// Stays in the room that it has for as long as it may grow there.
+// Keeps charging the current room while the response may grow there; otherwise tries `room`.
 bool LongRevisions::find_room(const Job& job, const std::shared_ptr<api::ResponseRoom>& room) {
   using Verdict = api::ResponseRoom::Verdict;
   if (job.measuring || (room_ != nullptr && room_->ask() == Verdict::go)) return true;
@@ -85,7 +85,7 @@ void LongRevisions::drop_job() {
   job_.reset();
 }
 
-// Null if a part of the responses is freed.
+// Returns null if any of the fetched bodies has been freed.
 std::shared_ptr<const LongRevisions::Responses> LongRevisions::share_fetched() {
   if (fetched_.bodies.empty()) return nullptr;
   auto responses = std::make_shared<Responses>();
@@ -96,7 +96,7 @@ std::shared_ptr<const LongRevisions::Responses> LongRevisions::share_fetched() {
   return responses;
 }
 
-// A response that doubled as it grew would be copied in one step, and be in memory twice.
+// Measures the response first, since a growing buffer would be copied in one step and exist twice.
 void LongRevisions::measure(Job& job, mvcc::WalkBudget& budget) {
   if (!job.measuring) return;
   mvcc::EncodedEvents events;
@@ -136,8 +136,8 @@ void LongRevisions::advance(Job& job, mvcc::WalkBudget& budget) const {
   job.responses->bodies.push_back(std::make_shared<const std::string>(std::exchange(bytes, {})));
 }
 
-// Makes bodies of the fragments that are full. The last event always stays, since only the end of
-// the walk shows whether its fragment is the last.
+// Moves each full fragment into a body. The last event always stays, because only the end of the
+// walk shows whether its fragment is the last.
 void LongRevisions::cut_fragments(Job& job) const {
   etcdserverpb::WatchResponse mark;
   mark.set_fragment(true);
@@ -191,7 +191,7 @@ bool Streams::take_long(Round& round, mvcc::WatcherId id, std::int64_t revision)
     send(round, encode(watch_id, response, revision));
     remove(round.stream, watch_id);
   } else if (responses && !store_.failure()) {
-    // The fragments are in memory anyway. In the round, the front counts them as unread bytes.
+    // The fragments are in memory anyway. Sending them lets the front count them as unread bytes.
     for (const std::shared_ptr<const std::string>& body : responses->bodies) {
       watcher.last_sent = now_;
       if (round.delivery.batch.messages.size() >= limits_.round_responses) {

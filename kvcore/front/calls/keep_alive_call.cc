@@ -21,8 +21,7 @@ class KeepAliveCall final : public GrpcCall {
       : GrpcCall(std::move(calls), head, Kind::endless),
         credentials_(this->calls().credentials_of(head)) {}
 
-  // A server that stops still answers the renewals in flight, since no other member will answer
-  // them.
+  // A stopping server still responds to the renewals in flight, since no other member will.
   void give_up(api::Refusal reason) override {
     if (reason != api::Refusal::stopped) return end(status_of(reason));
     end_after_replies(status_of(reason));
@@ -30,8 +29,8 @@ class KeepAliveCall final : public GrpcCall {
 
  private:
   static constexpr std::size_t kInFlightMax = 512;
-  static constexpr std::int64_t kLongTtl_s = 86'400;   // the longest ones would overflow a Time
-  static constexpr std::size_t kBytesOfRenewal = 512;  // here and in the node
+  static constexpr std::int64_t kLongTtl_s = 86'400;   // longer TTLs could overflow a Time
+  static constexpr std::size_t kBytesOfRenewal = 512;  // memory used here and in the node
 
   struct Renewal {
     etcdserverpb::LeaseKeepAliveRequest request;
@@ -43,7 +42,7 @@ class KeepAliveCall final : public GrpcCall {
   struct Renewed {
     std::int64_t lease = 0;
     Time answered_at{};
-    Time lasts_until{};  // at least
+    Time lasts_until{};  // the lease lasts at least this long
   };
 
   void on_message(std::string_view message) override {
@@ -71,7 +70,7 @@ class KeepAliveCall final : public GrpcCall {
     if (in_flight_.size() < kInFlightMax / 2) read_on();
   }
 
-  // The stream knows the time that is left only of the lease that it renewed last.
+  // The stream knows the remaining TTL only for the lease that it renewed last.
   Clock::duration max_delay_for(std::int64_t lease) const {
     if (!in_flight_.empty() || lease != renewed_.lease) return {};
     const Time now = calls().timers.now();
@@ -110,8 +109,7 @@ class KeepAliveCall final : public GrpcCall {
   }
 
   const std::unique_ptr<const api::Credentials> credentials_;
-  // In the order of the requests. The handler uses the unanswered ones, also after the call has
-  // ended.
+  // In request order. The handler may use an unanswered renewal even after the call has ended.
   std::deque<Renewal> in_flight_;
   Renewed renewed_;                 // the last reply
   std::size_t unsent_ = 0;          // replies that are not sent yet

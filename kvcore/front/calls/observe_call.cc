@@ -16,7 +16,7 @@
 namespace conclave::front {
 namespace {
 
-// In the read, the watcher, and the keys of the leader.
+// The election's name is held about this often: in the read, the watcher and the leader's keys.
 constexpr std::uint64_t kCopiesOfName = 8;
 
 // Election.Observe: reports the leader and each value that it proclaims. While there is no leader,
@@ -138,8 +138,8 @@ class ObserveCall final : public GrpcCall {
   }
 
   const std::shared_ptr<const api::Credentials> credentials_;
-  // Reads the leader: the oldest candidate. The answer has a revision even if there is none, so the
-  // watch can begin right after it.
+  // Reads the oldest candidate, which is the leader. The response has a revision even if there is
+  // no leader, so the watch can begin right after that revision.
   etcdserverpb::RangeRequest oldest_;
   etcdserverpb::RangeResponse response_;
   CallRoom room_{client().share, response_};
@@ -147,11 +147,11 @@ class ObserveCall final : public GrpcCall {
   std::shared_ptr<CallSink<ObserveCall>> sink_;
   std::unique_ptr<WatchStream> stream_;
   std::int64_t watch_id_ = 0;  // of the latest watch; messages of others are ignored
-  std::string leader_;         // its key; empty: there is none
+  std::string leader_;         // the leader's key, or empty if there is no leader
   std::string told_leader_;
   std::int64_t told_revision_ = 0;
   std::uint64_t told_count_ = 0;
-  bool has_unacknowledged_ = false;  // messages of stream_
+  bool has_unacknowledged_ = false;  // stream_ has delivered unacknowledged messages
 };
 
 }  // namespace

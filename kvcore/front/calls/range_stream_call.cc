@@ -16,7 +16,7 @@ namespace {
 
 using etcdserverpb::RangeRequest;
 
-constexpr std::uint64_t kPartBytes = 512 << 10;  // about
+constexpr std::uint64_t kPartBytes = 512 << 10;  // the approximate size of one part
 constexpr std::int64_t kPartKeysMax = 8192;
 
 bool has_filter(const RangeRequest& request) {
@@ -37,7 +37,7 @@ class RangeStreamCall final : public GrpcCall {
   void give_up(api::Refusal reason) override { end(status_of(reason)); }
 
  private:
-  // The texts are etcd's. They make its clients read the range in one piece.
+  // The error texts are etcd's. On seeing them, etcd's clients fall back to a plain Range.
   void on_message(std::string_view message) override {
     // As in etcd, Snapshot is the only streaming call that a learner answers.
     if (calls().handler.is_learner()) {
@@ -126,7 +126,7 @@ class RangeStreamCall final : public GrpcCall {
   }
 
   const std::unique_ptr<const api::Credentials> credentials_;
-  // Of the part that is being read; the handler uses them until it answers.
+  // The request and response for the current part. The handler uses them until it responds.
   etcdserverpb::RangeRequest request_;
   etcdserverpb::RangeResponse response_;
   CallRoom room_{client().share, response_};
@@ -135,8 +135,8 @@ class RangeStreamCall final : public GrpcCall {
   bool is_whole_ = false;  // read in one part: only a count, or not in the order of the keys
 
   std::optional<etcdserverpb::ResponseHeader> header_;  // of the first part
-  std::int64_t sent_ = 0;                               // keys
-  std::int64_t limit_ = 0;                              // of all parts; 0: none
+  std::int64_t sent_ = 0;                               // the number of keys sent
+  std::int64_t limit_ = 0;                              // for all parts; 0: no limit
   std::int64_t part_keys_ = 8;                          // few at first: they may be large
 };
 

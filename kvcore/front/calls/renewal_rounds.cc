@@ -7,9 +7,9 @@ namespace conclave::front {
 namespace {
 
 constexpr int kBusyPerSecond = 16;
-// Clients of this project leave a silent member after 250 ms at the earliest.
+// Conclave's clients abandon a silent member after 250 ms at the earliest, so stay below that.
 constexpr std::chrono::milliseconds kRenewalDelayMax{200};
-// A session outlasts an outage of half its TTL. Up to a TTL of 5 s that leaves no time to spare.
+// A session must survive an outage of half its TTL, so TTLs up to 5 s leave no time for a delay.
 constexpr std::chrono::milliseconds kLeaseReserve{3500};
 
 }  // namespace

@@ -11,7 +11,7 @@
 namespace conclave::front {
 namespace {
 
-// Maintenance.Snapshot. Reads each piece when the previous one is sent, so a client that does not
+// Maintenance.Snapshot. Reads each chunk when the previous one is sent, so a client that does not
 // read costs the memory of one piece.
 class SnapshotCall final : public GrpcCall {
  public:
@@ -30,12 +30,12 @@ class SnapshotCall final : public GrpcCall {
   void on_message(std::string_view message) override {
     if (is_asked_) return;
     if (const auto refusal = read_request(message, request_)) return end(*refusal);
-    // For the piece that is being read, and the copy of the leases and members.
+    // Reserve memory for the chunk being read, and for the copy of the leases and members.
     const std::uint64_t bytes = std::min<std::uint64_t>(16 << 20, calls().budget->bytes_max() / 16);
     if (client().share.retains_too_much()) return end(too_much_retained());
     hold(bytes + decoded_bytes(), MemoryKind::retained);
     is_asked_ = true;
-    // The core copies all leases at once, so one snapshot at most begins in a turn of the loop.
+    // Opening a snapshot copies all leases at once, so allow only one per turn of the event loop.
     calls().admission.spend(UINT32_MAX);
     if (!calls().handler.needs_credentials()) return open();
     calls().handler.submit(api::SnapshotRightCall{{&request_, &response_, credentials_.get()}},
@@ -69,7 +69,7 @@ class SnapshotCall final : public GrpcCall {
 
   void read_next() {
     if (pieces_ == nullptr) return;
-    // The callback keeps the pieces alive while another thread reads them.
+    // The callback keeps the chunks alive while another thread reads them.
     pieces_->next([this, self = shared_from_this(), chunks = pieces_](SnapshotPieces::Piece chunk) {
       calls().mailbox->run([this, self, chunk = std::move(chunk)] { take(chunk); });
     });
@@ -90,7 +90,7 @@ class SnapshotCall final : public GrpcCall {
 
   const std::unique_ptr<const api::Credentials> credentials_;
   etcdserverpb::SnapshotRequest request_;
-  etcdserverpb::SnapshotResponse response_;  // only for the check of the client's right
+  etcdserverpb::SnapshotResponse response_;  // used only for the permission check
   bool is_asked_ = false;
   std::shared_ptr<SnapshotPieces> pieces_;  // null before they are opened and after the last one
 };

@@ -16,7 +16,7 @@
 
 namespace conclave::front {
 
-// Otherwise a transaction would wait for memory that its batch has reserved.
+// If a batch counted as a long request, its transactions would wait for memory that it holds.
 static_assert(api::kTxnBatchBytesMax < kLongRequestBytes);
 
 // Serves api/txn_batch.h.
@@ -25,7 +25,7 @@ class TxnBatchCall final : public TxnCarrier {
   TxnBatchCall(const std::shared_ptr<Calls>& calls, const Fields& head, OpenTxn open_txn)
       : TxnCarrier(calls, head, Kind::answered_once, std::move(open_txn)) {}
 
-  // Transactions that have begun are given up one by one.
+  // Once the transactions have started, each of them gets its own give_up().
   void give_up(api::Refusal reason) override {
     if (txns_.empty()) end(status_of(reason));
   }
@@ -77,8 +77,8 @@ class TxnBatchCall final : public TxnCarrier {
       add_response(txn, status_in(txn.trailers_[0].value, txn.trailers_[1].value));
   }
 
-  // Short answers wait for the others. A long one leaves at once, since others may wait for its
-  // memory.
+  // Short responses are collected and sent together. A long response is sent at once, because other
+  // transactions may be waiting for its memory.
   void add_response(Exchange& txn, const GrpcStatus& status) {
     const auto own =
         std::ranges::find_if(txns_, [&](const auto& one) { return one.get() == &txn; });
@@ -102,7 +102,7 @@ class TxnBatchCall final : public TxnCarrier {
   std::string request_;
   std::vector<std::shared_ptr<GrpcCall>> txns_;
   std::size_t unanswered_ = 0;
-  std::string responses_;  // that have not been sent yet
+  std::string responses_;  // encoded responses that are not sent yet
 };
 
 std::shared_ptr<GrpcCall> make_txn_batch_call(const std::shared_ptr<Calls>& calls,

@@ -14,7 +14,7 @@
 
 namespace conclave::front {
 
-// Otherwise the transaction would wait for memory that its stream has reserved.
+// A streamed transaction must not count as long, or it would wait for memory that its stream holds.
 static_assert(api::kStreamedTxnBytesMax < kLongRequestBytes);
 
 // Serves api/txn_stream.h. It carries one transaction at a time.
@@ -25,8 +25,8 @@ class TxnStreamCall final : public TxnCarrier {
 
   // A transaction that has begun is answered first.
   void give_up(api::Refusal reason) override {
-    // The client takes the status for that of its next request, which may be on its way and will
-    // not be read. `stopped` would leave that outcome unknown.
+    // The client applies this status to its next request, which may be in flight but will not be
+    // read. `no_leader` says that nothing was done, while `stopped` leaves the outcome unknown.
     if (reason == api::Refusal::stopped) reason = api::Refusal::no_leader;
     if (txn_ == nullptr || txn_->is_finished_) return end(status_of(reason));
     last_ = status_of(reason);
@@ -57,8 +57,8 @@ class TxnStreamCall final : public TxnCarrier {
   }
 
   void on_over() override { close_txn(); }
-  // HAProxy passes a reset on in place of the status, which would turn a refusal into an unknown
-  // outcome. The client closes the stream when it has the status.
+  // HAProxy forwards a stream reset instead of the status, which would turn a refusal into an
+  // unknown outcome. So do not reset; the client closes the stream when it has the status.
   bool stops_its_request() const override { return false; }
 
   // Called by the transaction's call.
@@ -79,7 +79,7 @@ class TxnStreamCall final : public TxnCarrier {
     if (const std::shared_ptr<GrpcCall> txn = std::exchange(txn_, nullptr)) txn->detach();
   }
 
-  std::shared_ptr<GrpcCall> txn_;   // until its response has left
+  std::shared_ptr<GrpcCall> txn_;   // the current transaction, until its response is sent
   std::optional<GrpcStatus> last_;  // ends the stream once txn_ is answered
 };
 

@@ -8,7 +8,7 @@ namespace {
 
 // Larger messages are freed as soon as the response is encoded, since the client may not read it.
 constexpr std::size_t kFreedEarlyBytes = 1 << 10;
-// What a proxy and gRPC's client library hold for a call that is passed on.
+// The memory that a proxy and gRPC's client library hold for one forwarded call.
 constexpr std::uint64_t kBytesOfPassedCall = 10 << 10;
 
 GrpcStatus too_large_for_budget() {
@@ -37,8 +37,8 @@ void UnaryCall::give_up(api::Refusal reason) {
   abandon();
 }
 
-// A client of HTTP/1.1 that closes its connection looks the same as one that only closes its side.
-// As in etcd, it is not given a lock.
+// With HTTP/1.1, a client that has disconnected looks the same as one that has only half-closed. As
+// in etcd, neither gets a lock.
 void UnaryCall::on_input_ended() {
   if (!waits_for_turn_) return;
   end({api::StatusCode::cancelled, "the client has closed its connection"});
@@ -97,8 +97,8 @@ UnaryCall::Encoded UnaryCall::encode() {
   return {.pieces = framed_chunks(*response_), .size = size};
 }
 
-// Called on any thread, which encodes and frees the response, so that a long one does not delay
-// other calls.
+// May be called on any thread. That thread encodes and frees the response, so that a long response
+// does not delay other calls.
 void UnaryCall::answer(const api::Outcome& outcome) {
   Encoded encoded = outcome.is_refused() ? Encoded() : encode();
   if (outcome.is_refused() || encoded.size + request_bytes_ / 4 > kFreedEarlyBytes) arena_.Reset();
@@ -125,7 +125,7 @@ void UnaryCall::send_response(Encoded encoded, const api::Outcome& outcome) {
   end(hides_codes_ ? status_without_code(outcome) : status_of(outcome));
 }
 
-// Tells the handler that the client no longer waits, so that it need not complete the answer.
+// Tells the handler that the client no longer waits, so that it need not complete the response.
 void UnaryCall::abandon() {
   if (self_ == nullptr || std::exchange(is_abandoned_, true)) return;
   room_.close();

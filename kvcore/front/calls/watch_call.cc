@@ -17,9 +17,9 @@
 namespace conclave::front {
 namespace {
 
-// Charges the response for a long revision to a watch stream's connection while the node makes it.
-// It waits for room, and may overcommit the budget, as a long list does. Once it is complete, the
-// session counts it.
+// Charges the watch response for a very large revision to the stream's connection, while the node
+// builds that response. Like a long range, the response waits for memory and may overcommit the
+// budget. Once the response is complete, the HTTP session accounts for it.
 //
 // Thread-safe: the node may make the next response while the front sends the last.
 class WatchRoom final : public api::ResponseRoom {
@@ -30,12 +30,11 @@ class WatchRoom final : public api::ResponseRoom {
   WatchRoom(const WatchRoom&) = delete;
   WatchRoom& operator=(const WatchRoom&) = delete;
 
-  // The client has read everything that it was sent.
+  // Call this when the client has read everything that was sent to it.
   void drained() {
     const std::lock_guard lock(mutex_);
     if (charge_.bytes() == 0) share_->end_overcommit(&overcommit_);
   }
-  // The client has gone.
   void close() {
     is_closed_ = true;
     drained();
@@ -52,7 +51,7 @@ class WatchRoom final : public api::ResponseRoom {
     if (bytes >= kShortBytes) share_->note_growth(&overcommit_, bytes);
     if (!is_complete) return;
     share_->note_completion(&overcommit_);
-    // Without a response, nothing would ever be drained.
+    // If nothing will be sent, drained() is never called, so end the overcommit here.
     if (bytes == 0 || is_closed_) share_->end_overcommit(&overcommit_);
     overcommit_.ticket = 0;
     charge_.set(0);
@@ -144,8 +143,7 @@ class WatchCall final : public GrpcCall {
     for (api::WatchMessage& message : batch.messages) {
       const std::string id = message.encoded_id();
       std::string head = frame_head(id.size() + message.body->size()) + id;
-      // A body is charged in equal parts to all who hold it, so the batch must not stay one of
-      // them.
+      // A shared body is charged in equal parts to its holders, so move it out of the batch.
       reply(std::move(head), std::move(message.body));
       ++unacknowledged_;
     }
@@ -168,10 +166,10 @@ class WatchCall final : public GrpcCall {
   std::shared_ptr<CallSink<WatchCall>> sink_;
   const std::shared_ptr<WatchRoom> room_ = std::make_shared<WatchRoom>(lasting_share());
   std::unique_ptr<WatchStream> stream_;
-  int requests_in_flight_ = 0;        // that the core has not taken yet
+  int requests_in_flight_ = 0;        // requests that the core has not taken yet
   int unacknowledged_ = 0;            // responses delivered since the last acknowledge()
-  std::uint64_t requests_bytes_ = 0;  // of those under way
-  std::uint64_t watchers_bytes_ = 0;  // that the core holds for this stream
+  std::uint64_t requests_bytes_ = 0;  // the size of the requests in flight
+  std::uint64_t watchers_bytes_ = 0;  // memory that the core holds for this stream
 };
 
 }  // namespace

@@ -14,7 +14,7 @@ namespace {
 constexpr std::size_t kReadBytes = 64 << 10;
 constexpr std::size_t kLateReadBytes = 2 << 10;  // see Loop::is_late()
 constexpr std::size_t kWriteBytes = 64 << 10;
-// Otherwise a client that reads quickly would keep the loop until its long response is sent.
+// Without this limit, a fast reader would monopolize the loop until its long response is sent.
 constexpr int kWritesPerTurn = 32;
 constexpr std::chrono::seconds kCloseTimeout{1};
 // How long a half-closed connection waits for its response. Most such clients are already gone.
@@ -83,8 +83,8 @@ void Connection::cut(Cut why, std::string_view explanation) {
   end();
 }
 
-// A client of HTTP/1.1 is told nothing: it would take an error for the refusal of a request that
-// may have been carried out.
+// An HTTP/1.1 client gets no error response, because it would conclude that its request was
+// refused, although the request may have been executed.
 void Connection::evict() {
   note_cut(Cut::memory, "it holds too much of --max-client-memory");
   if (is_http2_ && session_ != nullptr) {
@@ -170,8 +170,8 @@ void Connection::on_ready(std::uint32_t events) {
   if ((events & EPOLLIN) != 0 || has_hung_up_) read_some();
 }
 
-// Reads one buffer at a time, so that a busy client does not delay the others. Does not read from a
-// client that does not read its answers: further requests would fill the memory with more of them.
+// Reads one buffer at a time, so that a busy client does not delay the others. Stops reading from a
+// client that does not read its responses, because more requests would fill memory with responses.
 void Connection::read_some() {
   const bool is_ahead = !held_.empty() || (session_ != nullptr && session_->is_full());
   if (is_ahead && !has_hung_up_) {
@@ -237,7 +237,7 @@ void Connection::write_some() {
   }
 }
 
-// False if the socket has not taken all; the loop reports when it has room again.
+// Returns false if some bytes remain. The loop then reports when the socket is writable again.
 bool Connection::send(std::string& bytes) {
   if (bytes.empty()) return true;
   const auto taken = socket_->send(bytes);
@@ -251,8 +251,8 @@ bool Connection::send(std::string& bytes) {
   return bytes.empty();
 }
 
-// Leaves it to the client to close the connection, and drops what it still sends. If the server
-// closed first, the client could lose answers that it has not read yet.
+// Waits for the client to close the connection, and discards further input. If the server closed
+// first, the client could lose responses that it has not read yet.
 void Connection::finish() {
   if (!session_->fault().empty()) note_cut(Cut::protocol, session_->fault());
   if (input_ended_at_ != Time::max()) return end();
@@ -263,7 +263,7 @@ void Connection::finish() {
 
 void Connection::end() {
   if (std::exchange(is_over_, true)) return;
-  // The node learns now that the calls are gone, before it can give one of them a lock.
+  // Tell the node now that the calls are gone, before it can grant a lock to any of them.
   session_.reset();
   held_.clear();
   count_holdings();

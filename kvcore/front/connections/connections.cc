@@ -8,13 +8,13 @@ namespace {
 
 constexpr std::chrono::milliseconds kCarePause{500};
 constexpr std::chrono::milliseconds kClosePause{5};
-// Memory that another thread frees does not wake the loop, so waiting calls look for it this often.
+// Freeing memory on another thread does not wake the loop, so waiting calls poll at this interval.
 constexpr std::chrono::milliseconds kAdmissionPause{5};
 // Clients need a moment to move to another member. So they are served until no call has come for
 // kQuiet, or at the latest until after kQuietTimeout.
 constexpr std::chrono::milliseconds kQuiet{30};
 constexpr std::chrono::milliseconds kQuietTimeout{500};
-// How long clients may take to read their last answers.
+// How long clients may take to read their last responses.
 constexpr std::chrono::milliseconds kReadTimeout{500};
 
 }  // namespace
@@ -37,7 +37,7 @@ void Connections::look_after() {
   const MemoryUsage& held = calls_->budget->held();
   calls_->counts.held_bytes = held.counted() + held.overcommitted();
   const bool is_under_pressure = calls_->budget->take_pressure();
-  // Before the eviction, at which another thread could take the overcommit.
+  // Choose before evicting, because another thread could start to overcommit right after that.
   const auto is_slow_overcommitter = [](const Connection& connection) {
     return connection.usage().is_slow && connection.usage().held->overcommitted() > 0;
   };
@@ -47,7 +47,7 @@ void Connections::look_after() {
 }
 
 Time Connections::after_turn() {
-  // The first of many watchers that share a response was charged before the others had it.
+  // The first watcher to get a shared response was charged for all of it, so recount first.
   if (calls_->budget->is_exceeded()) {
     for (Connection& connection : open_) connection.recount();
   }

@@ -55,7 +55,7 @@ class Connections {
   const std::shared_ptr<Calls> calls_;
   const std::uint64_t open_max_;
   CutLog cut_log_{calls_->hooks.on_shortage};
-  Time quiet_until_ = Time::min();  // of the report that connections are turned away
+  Time quiet_until_ = Time::min();  // rate-limits the warning about refused connections
   boost::intrusive::list<Connection, boost::intrusive::constant_time_size<false>> open_;
 
   Closing closing_ = Closing::no;

@@ -18,7 +18,7 @@ constexpr std::chrono::milliseconds kLookPause{500};
 // The shortest time between two reports of refused connections. A port scan must not fill the log.
 constexpr std::chrono::seconds kRefusalPause{1};
 
-// Empty if the client just closed the connection.
+// Returns "" if the client merely closed the connection.
 std::string reason_of_failure(const SSL* ssl) {
   const int reason = ERR_GET_REASON(ERR_peek_error());
   const char* flags = reason == SSL_R_UNSUPPORTED_PROTOCOL

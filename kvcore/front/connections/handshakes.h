@@ -43,7 +43,7 @@ class Handshakes {
   void start();
   // Begins the handshake of a connection, and takes its descriptor.
   void begin(int fd);
-  // Ends the thread. Drops the handshakes that are under way.
+  // Ends the thread. Drops the handshakes that are in flight.
   void stop() { loop_.shutdown(); }
 
  private:

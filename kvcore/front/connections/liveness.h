@@ -12,7 +12,7 @@ class Liveness {
   struct Limits {
     Clock::duration ping_interval_min{};  // between two pings of the client
     Clock::duration ping_interval{};      // of silence, after which the server pings
-    Clock::duration ping_timeout{};       // for the answer to the server's ping
+    Clock::duration ping_timeout{};       // for the response to the server's ping
   };
   enum class Verdict { fine, ping, gone };
 
@@ -20,9 +20,9 @@ class Liveness {
 
   void on_received(Time now) { heard_at_ = now; }
 
-  // Call it for each ping of the client; `answers` counts the parts of answers sent so far. Returns
-  // false if the client pings too often. As in gRPC, two pings may come early, and the first ping
-  // after a part of an answer is always allowed.
+  // Call it for each ping of the client; `answers` counts the parts of responses sent so far.
+  // Returns false if the client pings too often. As in gRPC, two pings may come early, and the
+  // first ping after a part of a response is always allowed.
   bool allows_ping(Time now, std::uint64_t responses);
 
   // Says whether to ping the client now, or to cut the connection. Call it regularly.

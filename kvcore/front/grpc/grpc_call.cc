@@ -22,7 +22,7 @@ constexpr HeaderField kContentType{"content-type", "application/grpc"};
 // Decoding a message of this size takes 64 KiB at most, whatever is in it.
 constexpr std::size_t kShortMessageBytes = 1024;
 
-// Clients go by the last words, which are etcd's: they show this text, and ask for no password.
+// Clients match the last words, which are etcd's. They then show the text and ask for no password.
 constexpr const char* kOnlyThisHost =
     "this server serves only its own machine. To let others in, add the user root and run "
     "`conclave auth enable` there, "
@@ -38,7 +38,7 @@ OpenCall::Terms terms_of(const Fields& head, Time now, bool is_endless) {
   return terms;
 }
 
-// It begins with gRPC's text, which clients know.
+// The message begins with gRPC's own wording, because clients recognize that.
 GrpcStatus too_long_request(std::size_t bytes_max) {
   return {api::StatusCode::resource_exhausted,
           formatted("grpc: received message larger than max ({} bytes, by --max-request-bytes)",
@@ -137,8 +137,8 @@ void GrpcCall::on_begin() {
   if (!turns_away()) on_open();
 }
 
-// Ends the call unless its client is let in. Authentication can be turned off while a call is open,
-// so each request and each message of a stream is checked too.
+// Ends the call and returns true if its client is denied access. Authentication can be turned off
+// while a call is open, so this runs for each request and each stream message too.
 bool GrpcCall::turns_away() {
   if (!client_->needs_login || is_public()) return false;
   const Login login = calls_->handler.login();
@@ -202,8 +202,8 @@ void GrpcCall::go_on() {
   reserved_.set(0);
 }
 
-// A long message waits for its memory before the client may send more than a window of it, and for
-// time before it is inflated and decoded.
+// A long message first waits for memory, and flow control stalls the client meanwhile. It then
+// waits for processor time before it is inflated and decoded.
 bool GrpcCall::may_take_next() {
   if (is_waiting()) return false;
   const std::optional<Deframer::Head> head = deframer_.next_head();
@@ -231,7 +231,7 @@ std::optional<GrpcStatus> GrpcCall::read_request(std::string_view message,
   // A shorter request cannot take much more than the session counts for its stream.
   constexpr std::size_t kHarmlessBytes = 64;
   decoded_bytes_ = message.size();
-  // An arena tells afterwards what a short request takes, which is cheaper than to work it out.
+  // For a short request, asking the arena after parsing is cheaper than estimating with cost_of().
   const google::protobuf::Arena* arena = request.GetArena();
   if (arena != nullptr && message.size() <= kShortMessageBytes && !is_long_request_ &&
       request.ParseFromArray(message.data(), static_cast<int>(message.size()))) {

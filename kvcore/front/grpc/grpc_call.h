@@ -29,11 +29,11 @@ GrpcStatus status_of(const api::Outcome& outcome);
 // unless it makes clients try another member.
 GrpcStatus status_without_code(const api::Outcome& outcome);
 
-// For a carrier: the status that a call has written into its trailers, or into its only fields.
+// Parses a wrapped call's status from its trailers, or from its headers if it has no body.
 GrpcStatus status_in(std::string_view code, std::string_view message);
 GrpcStatus status_in(std::span<const HeaderField> fields);
 
-// The status for what a connection may not add to its share (BudgetShare::retains_too_much).
+// The status for a request that is refused because of BudgetShare::retains_too_much().
 GrpcStatus too_much_retained();
 // The status for a call that needs a request and has ended without one.
 GrpcStatus missing_request();
@@ -44,8 +44,8 @@ bool decode(std::string_view bytes, google::protobuf::MessageLite& message);
 
 // A gRPC call: receives messages from the client, and sends it messages and a status.
 //
-// Lifetime: the session keeps the call until on_over(). Whatever uses the call for longer holds a
-// shared pointer.
+// Lifetime: the session keeps the call alive until on_over(). Code that uses the call after that
+// must hold a shared_ptr.
 class GrpcCall : public Exchange,
                  public OpenCall,
                  private Waiter,
@@ -54,7 +54,7 @@ class GrpcCall : public Exchange,
   // Call it before on_begin(). The counts must live as long as the front does.
   void count_in(MethodCounts& counts) { counts_ = &counts; }
 
-  // The carrier has already waited for Resource::input for the next message, which has this size.
+  // Call this if the carrier has already obtained Resource::input for the next message, of `bytes`.
   void take_over_reservation(std::size_t bytes) { reserved_.set(bytes, MemoryKind::request); }
 
   void on_begin() final;
@@ -74,7 +74,7 @@ class GrpcCall : public Exchange,
   // The call has ended for its client, answered or not.
   virtual void on_over() {}
 
-  // Whether even a client that is not let in gets an answer.
+  // Whether the call is served even to a client that is denied access.
   virtual bool is_public() const { return false; }
 
   // See admit_response().
@@ -88,15 +88,15 @@ class GrpcCall : public Exchange,
   // which to refuse it.
   std::optional<GrpcStatus> read_request(std::string_view message,
                                          google::protobuf::Message& request);
-  // About the last request: the memory that it takes decoded, and whether it waited for that.
+  // The last request's size in memory once decoded, and whether it counted as a long request.
   std::uint64_t decoded_bytes() const { return decoded_bytes_; }
   bool is_long_request() const { return is_long_request_; }
-  // Sets the memory that this call holds for its requests. Little of it counts as none.
+  // Sets the memory that this call holds for its requests. Less than kUncountedBytes counts as 0.
   void hold(std::uint64_t bytes, MemoryKind kind) {
     held_.set(bytes < kUncountedBytes ? 0 : bytes, kind);
   }
-  // Asks for a place in the connection's ResponseWindow. False: on_response_admitted() follows,
-  // unless the call ends before.
+  // Reserves space in the connection's ResponseWindow. If it returns false, on_response_admitted()
+  // is called later, unless the call ends first.
   bool admit_response() { return calls_->admission.admit(client_, *this, Resource::response); }
 
   // Makes each request of this call wait for Resource::time, however short it is.
@@ -110,7 +110,7 @@ class GrpcCall : public Exchange,
   // calls may send the same bytes.
   void reply(std::string frame);
   void reply(std::string frame_and_part, std::shared_ptr<const std::string> rest);
-  // The same for a frame in pieces.
+  // The same for a frame in chunks.
   void reply(std::vector<std::string> chunks);
   // Ends the call after its replies. If called again, it does nothing: the first status counts.
   void end(const GrpcStatus& status);
@@ -120,7 +120,7 @@ class GrpcCall : public Exchange,
   enum class Encoding { identity, inflatable, unknown };
   static Encoding encoding_of(const Fields& head);
 
-  // The session counts this much for every stream, and more: bytes_of_stream().
+  // Smaller amounts are not charged, because bytes_of_stream() already covers them.
   static constexpr std::uint64_t kUncountedBytes = 1024;
 
   void on_admitted(Resource resource) final;
@@ -135,12 +135,12 @@ class GrpcCall : public Exchange,
 
   const std::shared_ptr<Calls> calls_;
   const std::shared_ptr<Client> client_;
-  Charge buffered_;  // what deframer_ has beyond reserved_
+  Charge buffered_;  // deframer_'s bytes in excess of reserved_
   Charge reserved_;  // for the long message that comes next
   Charge held_;
   std::uint64_t decoded_bytes_ = 0;
   bool is_long_request_ = false;
-  bool has_time_ = false;  // for the next long message
+  bool has_time_ = false;  // the next long message has got Resource::time
   bool requests_wait_ = false;
   Deframer deframer_;
   const Encoding encoding_;  // of compressed messages

@@ -62,7 +62,7 @@ Records records_of(Message& message) {
   return {};
 }
 
-// The response of this kind to an operation; null for a kind without ranges.
+// Returns the member of `op` that `kind` selects, or null if that kind cannot contain records.
 Message* part_of(ResponseOp& op, int kind) {
   if (kind == ResponseOp::kResponseRange) return op.mutable_response_range();
   if (kind == ResponseOp::kResponseDeleteRange) return op.mutable_response_delete_range();
@@ -80,7 +80,7 @@ void visit_ranges(Message& response, void (*visit)(Message&, const Records&)) {
   }
 }
 
-// The next records use the same objects again, and the memory of short strings.
+// Clears the records but keeps their objects and short strings, which the next records reuse.
 void clear_records(Message&, const Records& records) {
   constexpr std::size_t kKeptBytes = 1024;
   for (mvccpb::KeyValue& record : *records.list) {
@@ -110,7 +110,7 @@ void pack_records(Message& range, const Records& records) {
   clear_records(range, records);
 }
 
-// Encodes a response piece by piece. Each function returns the bytes that it has added.
+// Encodes a response chunk by chunk. Each function returns the bytes that it has added.
 class ChunkWriter {
  public:
   std::vector<std::string> frame(Message& response) && {

@@ -38,7 +38,7 @@ bool decode_response(std::string_view bytes, google::protobuf::Message& response
 // Decodes only the header of an encoded response. Returns an empty header if there is none.
 etcdserverpb::ResponseHeader header_in(std::string_view response);
 
-// Encodes `response` as a gRPC frame, in pieces that can be freed as soon as they are sent. The
+// Encodes `response` as a gRPC frame, in chunks that can be freed as soon as they are sent. The
 // records are moved out of `response`.
 std::vector<std::string> framed_chunks(google::protobuf::Message& response);
 

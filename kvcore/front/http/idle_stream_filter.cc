@@ -19,7 +19,7 @@ std::uint8_t frame_type_in(std::string_view head) {
 
 }  // namespace
 
-// Passes as many frames as possible in one piece, without copying them.
+// Passes as many frames as possible at once, without copying them.
 IdleStreamFilter::Step IdleStreamFilter::take(std::string_view& input) {
   if (is_dropping_) {
     const std::size_t dropped = std::min(rest_bytes_, input.size());

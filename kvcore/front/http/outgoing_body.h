@@ -10,8 +10,8 @@
 
 namespace conclave::front {
 
-// The part of an answer's body that is not sent yet. Bytes that many answers share are not copied
-// until they are sent.
+// The part of a response's body that is not sent yet. Bytes that many responses share are not
+// copied until they are sent.
 class OutgoingBody {
  public:
   void add(std::string bytes) {
@@ -20,7 +20,7 @@ class OutgoingBody {
     pieces_.push_back({std::move(bytes), nullptr});
     held_bytes_ += weigh(pieces_.back());
   }
-  // `shared` follows `own`; together they are not empty.
+  // Appends `own` and then `shared`. At least one of them must be non-empty.
   void add(std::string own, std::shared_ptr<const std::string> shared) {
     size_ += own.size() + shared->size();
     pieces_.push_back({std::move(own), std::move(shared)});
@@ -28,8 +28,8 @@ class OutgoingBody {
   }
 
   std::size_t size() const { return size_; }
-  // The memory of the pieces. Shared bytes are divided among those who held them at add() or at the
-  // last recount().
+  // The memory that the chunks use. Shared bytes are divided by their number of holders at add() or
+  // at the last recount().
   std::size_t held_bytes() const { return held_bytes_; }
   void recount() {
     held_bytes_ = 0;
@@ -53,7 +53,7 @@ class OutgoingBody {
     }
   }
 
-  // Moves the next piece out. There must be one, and it must be whole and have no shared bytes.
+  // Moves the next chunk out. There must be one, and it must be whole and have no shared bytes.
   std::string take_chunk() {
     std::string bytes = std::move(pieces_[first_].own);
     size_ -= bytes.size();
@@ -83,15 +83,15 @@ class OutgoingBody {
     std::exchange(pieces_[first_], {});  // an assignment would keep the string's memory
     taken_ = 0;
     ++first_;
-    // Removes the sent pieces now and then, also if a stream always has something left to send.
+    // Removes the sent chunks now and then, also if a stream always has something left to send.
     if (first_ < pieces_.size() && first_ < kSentChunksMax) return;
     pieces_.erase(pieces_.begin(), pieces_.begin() + static_cast<std::ptrdiff_t>(first_));
     first_ = 0;
   }
 
   std::vector<Piece> pieces_;
-  std::size_t first_ = 0;  // the pieces before it are sent
-  std::size_t taken_ = 0;  // of the first one
+  std::size_t first_ = 0;  // the chunks before it are sent
+  std::size_t taken_ = 0;  // the bytes already taken from pieces_[first_]
   std::size_t size_ = 0;
   std::size_t held_bytes_ = 0;
 };

@@ -12,8 +12,8 @@ constexpr FixedResponse::Text kUnknownOrigin{
 
 }  // namespace
 
-// A page can give a request any type, also gRPC's. But a browser speaks HTTP/2 only over TLS, and
-// names the origin of every POST. So only gRPC's own clients may use any name for the host.
+// A web page can set gRPC's content type too. But a browser speaks HTTP/2 only over TLS, and sends
+// Origin with every POST. That identifies real gRPC clients, which are exempt from the Host check.
 const FixedResponse::Text* Router::refusal_of(const PortTraits& port, const Fields& head,
                                               bool is_grpc) const {
   if (is_open_to_all_ || head.is_too_long()) return nullptr;  // the routes refuse a long head
@@ -35,7 +35,7 @@ std::shared_ptr<Exchange> Router::open(const PortTraits& port, const std::shared
     return std::make_shared<FixedResponse>(head, "", kOnlyGrpc);
   }
   if (port.offer == Offer::grpc || (port.offer == Offer::everything && is_grpc)) {
-    // A browser adds its user's certificate to the requests of any page.
+    // A browser sends its user's certificate for any web page, so here it identifies no user.
     if (!calls->certificate_name.empty() && !head.find("origin").empty()) {
       calls->certificate_name.clear();
     }

@@ -11,7 +11,7 @@ bool is_same_name(std::string_view left, std::string_view right) {
   return normalized_address(left) == normalized_address(right);
 }
 
-// A browser names neither the scheme's usual port nor a path.
+// Removes the scheme's default port and a trailing slash, which browsers never put in Origin.
 std::string_view as_browsers_write(std::string_view origin) {
   if (origin.ends_with('/')) origin.remove_suffix(1);
   const std::string_view usual = is_same_name(origin.substr(0, 6), "https:") ? ":443" : ":80";

@@ -12,7 +12,7 @@
 namespace conclave::front {
 namespace {
 
-// So much is translated in one job, and waits as text for the client.
+// The most bytes that one job translates, and the most JSON that is buffered for the client.
 constexpr std::size_t kJsonPartBytes = 64 << 10;
 // Base64 makes a message a third longer, and JSON may write one character as six.
 constexpr std::size_t kTextPerByte = 2;
@@ -101,7 +101,7 @@ void JsonCall::recount() {
   count_untranslated();
 }
 
-// Only while text waits for the client is it the client that holds up the rest.
+// Untranslated bytes count as `unsent` only while the client has JSON left to read.
 void JsonCall::count_untranslated() {
   untranslated_.set(call_->body_.held_bytes() + response_.size(),
                     body_.size() > 0 ? MemoryKind::unsent : MemoryKind::response);
@@ -218,7 +218,7 @@ void JsonCall::take_requests(const Requests& requests, bool is_last) {
   rest_bytes_ = requests.rest_bytes;
   has_ended_requests_ = is_last;
   if (!requests.frames.empty()) {
-    // The long request has waited for its memory once, and need not wait again.
+    // This request has already waited for its memory here, so the gRPC call need not wait again.
     if (long_text_.bytes() > 0) call_->take_over_reservation(requests.frames.size());
     long_text_.set(0);
     frame_bytes_ += requests.frames.size();
@@ -291,7 +291,7 @@ void JsonCall::finish_response(const GrpcStatus& status) {
   finish({});
 }
 
-// A job that still waits for its worker keeps its text, and so its charges.
+// A job that is still queued holds the request's text, so that memory stays charged.
 void JsonCall::close_call() {
   const std::shared_ptr<GrpcCall> call = std::move(call_);
   if (call == nullptr) return;

@@ -32,8 +32,8 @@ class JsonCall final : public WebResponse,
                        private Waiter,
                        public std::enable_shared_from_this<JsonCall> {
  public:
-  // What all JSON calls of a front share. Long texts, and those of busy connections, have a thread
-  // of their own, so that the others do not wait for them.
+  // The threads that all JSON calls of a front share. Long texts and busy connections use `slow`,
+  // so that they do not delay other calls.
   struct Workers {
     WorkThread& quick;
     WorkThread& slow;
@@ -47,7 +47,7 @@ class JsonCall final : public WebResponse,
   // The result of translating requests.
   struct Requests {
     std::string frames{};
-    std::optional<GrpcStatus> error{};  // of the request after those
+    std::optional<GrpcStatus> error{};  // set if the request after `frames` is invalid
     std::size_t rest_bytes = 0;         // text of a request that is not complete yet
   };
 
@@ -87,13 +87,13 @@ class JsonCall final : public WebResponse,
   std::shared_ptr<GrpcCall> call_;  // null once it is over
   const google::protobuf::MethodDescriptor& method_;
   const Workers workers_;
-  const std::size_t text_bytes_max_;  // of a request
-  std::size_t announced_bytes_;       // of a request: that much, unless the client has told
+  const std::size_t text_bytes_max_;  // the limit for one request
+  std::size_t announced_bytes_;       // the Content-Length, or else text_bytes_max_
   bool is_due_ = false;               // go_on() is posted
   bool is_translating_ = false;
   std::atomic<bool> is_closed_{false};  // a job that still waits is skipped
 
-  std::string text_;  // of requests; not given to a worker yet
+  std::string text_;  // request text that no worker has got yet
   std::size_t rest_bytes_ = 0;
   std::size_t unconsumed_text_bytes_ = 0;
   std::size_t frame_bytes_ = 0;  // not yet consumed by the call
@@ -107,10 +107,10 @@ class JsonCall final : public WebResponse,
   JsonResponses responses_;
 
   Charge untranslated_;
-  std::string response_;              // if the call has only one, and while that is short
+  std::string response_;              // buffers a unary response while it is short
   bool has_begun_ = false;            // the response to the client has started
   bool owes_drained_ = false;         // the call has replied since its last on_drained()
-  std::optional<GrpcStatus> status_;  // ends the answer, after the responses so far
+  std::optional<GrpcStatus> status_;  // ends the response, after the responses so far
 };
 
 }  // namespace conclave::front

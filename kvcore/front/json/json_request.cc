@@ -41,7 +41,7 @@ std::optional<WholeNumber> whole_number_in(std::string_view text) {
   if (!exponent || point == 0 || point + 1 == text.size()) return std::nullopt;
   std::string digits(text.substr(0, point));
   if (point < text.size()) digits += text.substr(point + 1);
-  // How many of the digits stand before the point. Beyond 20 more, only zero fits.
+  // The number of digits before the decimal point. Capped, since 20 more zeros overflow anyway.
   const auto whole = static_cast<std::size_t>(
       std::clamp<std::int64_t>(static_cast<std::int64_t>(point) + *exponent, 0,
                                static_cast<std::int64_t>(digits.size()) + 20));
@@ -214,7 +214,7 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
       const auto number = parse_integer<std::uint32_t>(name);
       return number ? add_number(WholeNumber{false, *number}) : wrong_value();
     }
-    // etcd reads every unknown name as the first value, so it gets "none" right, too.
+    // etcd reads every unknown name as the first value, so accept that value in any letter case.
     if (value->name() != name && value->index() != 0) return wrong_value();
     return add_varint(static_cast<std::uint64_t>(value->number()));
   }
@@ -263,7 +263,7 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
   const std::size_t fields_max_;
   std::deque<Level> levels_;
   std::size_t depth_ = 0;           // objects and arrays
-  std::size_t ignored_levels_ = 0;  // of those, within an unknown field
+  std::size_t ignored_levels_ = 0;  // how many of these are inside an unknown field
   std::size_t fields_ = 0;
   std::string message_;
   std::string error_;

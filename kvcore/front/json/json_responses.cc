@@ -69,8 +69,8 @@ Result<bool> JsonResponses::begin_response() {
   return true;
 }
 
-// Translates the first field, with the further elements of its list that have come. They form a
-// message of their own, whose text is {"name":value} or {"name":[values]}.
+// Translates the first field, and any further elements of the same list that have arrived. They are
+// translated as a message of their own, whose JSON is {"name":value} or {"name":[values]}.
 Result<bool> JsonResponses::translate_fields(const WireField& first) {
   Level& level = levels_.back();
   const std::string_view own = rest_.substr(0, level.left_bytes);

@@ -5,7 +5,7 @@
 namespace conclave::front {
 namespace {
 
-// A few milliseconds of work.
+// Inflating or decoding this much takes a few milliseconds.
 constexpr std::uint64_t kBytesPerTurn = 2 << 20;
 
 Client::Waiters& waiters_for(Client& client, Resource resource) {

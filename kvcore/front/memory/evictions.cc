@@ -15,8 +15,8 @@ struct Candidate {
   std::size_t position;
 };
 
-// Adds the highest ranks to `chosen` until the others hold no more than `bytes_left`, but only if
-// all hold more than `bytes_max`.
+// If the candidates together hold more than `bytes_max`, adds them to `chosen`, highest rank first,
+// until the rest hold at most `bytes_left`.
 void choose_largest(std::vector<Candidate> candidates, std::uint64_t bytes_max,
                     std::uint64_t bytes_left, std::vector<std::size_t>& chosen) {
   std::uint64_t bytes = 0;
@@ -36,7 +36,7 @@ void SlowClientDetector::sample(const MemoryUsage& held, std::uint64_t moved_byt
   const std::uint64_t owed = held.of(MemoryKind::arriving) + held.of(MemoryKind::unsent);
   const std::uint64_t moved = moved_bytes - std::exchange(moved_bytes_, moved_bytes);
   const std::uint64_t owed_all_along = std::min(owed, std::exchange(owed_bytes_, owed));
-  // A client could read other responses quickly, and leave the one that overcommits the budget.
+  // A client may read its other responses quickly, yet never read the overcommitting response.
   const bool owes_overcommit = held.overcommitted() > held.of(MemoryKind::response);
   overcommitted_samples_ = owes_overcommit ? overcommitted_samples_ + 1 : 0;
   is_slow_ = moved * kSamplesMax < owed_all_along || overcommitted_samples_ > kSamplesMax;

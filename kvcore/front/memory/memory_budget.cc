@@ -15,7 +15,7 @@ std::uint64_t MemoryUsage::output() const {
   return beyond(of(MemoryKind::response) + of(MemoryKind::unsent), overcommitted());
 }
 
-// Both parts shrink as more is retained, so that together they never exceed the budget.
+// The input and output limits shrink as retained memory grows, so the sum stays within the budget.
 std::uint64_t MemoryBudget::input_bytes_max() const {
   return beyond(bytes_max_, held_.of(MemoryKind::retained)) / 4;
 }
@@ -42,7 +42,7 @@ bool BudgetShare::has_output_room() const {
   return held_.output() < beyond(budget_->output_bytes_max(), budget_->held_.output()) / 2;
 }
 
-// If not, the connection waits only for itself.
+// False if the client has many unread responses. It then waits for itself, not for other clients.
 bool BudgetShare::is_reading() const {
   return held_.of(MemoryKind::unsent) < budget_->bytes_max_ / 32;
 }

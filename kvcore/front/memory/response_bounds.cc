@@ -9,11 +9,11 @@
 namespace conclave::front {
 namespace {
 
-// With the default budget, a connection then has 4096, 256 and 16 such calls under way at most.
+// With the default budget, these allow a connection 4096, 256 and 16 such calls in flight.
 constexpr std::uint64_t kBytesOfFewKeys = 16 << 10;
 constexpr std::uint64_t kBytesOfPrevious = 256 << 10;
 constexpr std::uint64_t kBytesOfList = 4 << 20;
-// One at a time.
+// So large that a connection has only one such call in flight.
 constexpr std::uint64_t kBytesOfAccounts = 64 << 20;
 
 template <class Call, class... Calls>
@@ -59,9 +59,9 @@ ResponseBounds bounds_of(const api::AnyCall& call, bool asks_for_room) {
             parts.ranges = each.request->keys() ? 1 : 0;
           },
           [&](const api::LeaseLeasesCall&) { parts.ranges = 1; },
-          // The node reads the leader by a call of its own, which has no room.
+          // The node reads the leader with an internal call, which has no ResponseRoom.
           [&](const api::LeaderCall&) { parts.has_previous = true; },
-          // Accounts, alarms and members have any size, and are copied without asking for room.
+          // Lists of accounts, alarms and members can have any size, and do not wait for memory.
           [&]<class Call>(const Call&) {
             if (OneOfCalls<Call, api::UserGetCall, api::UserListCall, api::RoleGetCall,
                            api::RoleListCall>) {

@@ -168,7 +168,7 @@ std::vector<Check> HealthPage::health_checks() const {
   std::vector<Check> checks;
   if (!is_excluded(query_, "NOSPACE")) checks.push_back(Check::no_space);
   if (!is_excluded(query_, "CORRUPT")) checks.push_back(Check::corruption);
-  // With this parameter the answer is about this member alone, whether or not there is a leader.
+  // With this parameter the response is about this member alone, whether or not there is a leader.
   const bool is_alone = has_parameter(query_, "serializable=true");
   if (!is_alone) checks.push_back(Check::leader);
   checks.push_back(is_alone ? Check::serializable_read : Check::linearizable_read);

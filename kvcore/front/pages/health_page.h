@@ -50,7 +50,7 @@ class HealthPage final : public WebResponse, public std::enable_shared_from_this
   const std::string path_;
   const std::string query_;
   const std::vector<Check> checks_ = path_ == "/health" ? health_checks() : probe_checks();
-  std::vector<std::string> failures_;  // of the checks so far; empty for one that has passed
+  std::vector<std::string> failures_;  // one for each check so far; empty if the check passed
   etcdserverpb::StatusResponse status_;
 };
 

@@ -17,7 +17,7 @@ inline constexpr std::string_view kJson = "application/json";
 // The HTTP status that corresponds to a gRPC code.
 std::string_view http_status(api::StatusCode code);
 
-// The answer to a request that is no gRPC call.
+// The response to a request that is no gRPC call.
 class WebResponse : public Exchange {
  public:
   ~WebResponse() override {
@@ -35,11 +35,11 @@ class WebResponse : public Exchange {
   void on_close() override {}
 
  protected:
-  // `readers`: the origin whose pages may read the answer in a browser; "*" for all, "" for none.
+  // `readers`: the origin whose pages may read the response in a browser; "*" for all, "" for none.
   WebResponse(const Fields& head, std::string readers)
       : is_for_head_(head.find(":method") == "HEAD"), readers_(std::move(readers)) {}
 
-  // Begins an answer whose body follows. answer() sends a whole one.
+  // Begins a response whose body follows. answer() sends a whole one.
   void begin_response(std::string_view status, std::string_view content_type) {
     respond_with(status, content_type, {}, true);
   }
@@ -51,12 +51,12 @@ class WebResponse : public Exchange {
   void respond_with(std::string_view status, std::string_view content_type, std::string_view allow,
                     bool has_body);
 
-  const bool is_for_head_;  // the answer has no body then
+  const bool is_for_head_;  // the response has no body then
   const std::string readers_;
   std::shared_ptr<Client> page_of_;
 };
 
-// An answer with a constant text.
+// A response with a constant text.
 class FixedResponse final : public WebResponse {
  public:
   struct Text {

@@ -120,7 +120,7 @@ constexpr FixedResponse::Text kNoJsonPath{
 constexpr FixedResponse::Text kOnlyPost{
     "501", kJson, R"({"error":"Method Not Allowed","code":12,"message":"Method Not Allowed"})"};
 
-// Each page is a request to the node, or a long text.
+// Limited because each page costs a request to the node, or memory for a long text.
 constexpr int kOpenPagesMax = 16;
 
 }  // namespace
@@ -170,7 +170,7 @@ std::shared_ptr<Exchange> WebRoutes::open_json(const std::shared_ptr<Calls>& cal
                                     JsonCall::Workers{quick_worker_, slow_worker_});
 }
 
-// The router has refused other origins than the allowed ones.
+// Echoing Origin is safe, because the router has already refused origins that are not allowed.
 std::string WebRoutes::readers_of(const Fields& head) const {
   return std::string(access_.allows_any_origin() ? "*" : head.find("origin"));
 }

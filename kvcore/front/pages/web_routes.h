@@ -32,7 +32,7 @@ class WebRoutes {
 
   const WebAccess access_;
   GrpcRoutes& calls_;
-  // They start with the server, which may get no further thread once it runs.
+  // These threads start with the server, because it may be unable to create threads later.
   WorkThread quick_worker_;
   WorkThread slow_worker_;
 };

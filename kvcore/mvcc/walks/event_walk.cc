@@ -16,7 +16,7 @@ bool EventWalk::step(WalkBudget& budget, EncodedEvents& encoded) {
       if (store_->failure_) return true;
       if (budget.spent()) return false;
       group.wanted.reset(i);
-      // A compaction at this very revision removes a put that the revision itself has replaced.
+      // If this revision is compacted, a put that the same revision overwrote has been removed.
       if (group.replaced[i] && !group.deletions[i] && store_->compacted_ >= revision_) continue;
       const Revision change{revision_, static_cast<std::int64_t>(number * kGroupSize + i)};
       encode(change, group.deletions[i], budget, encoded);

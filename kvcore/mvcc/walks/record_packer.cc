@@ -40,7 +40,7 @@ void RecordPacker::end_step() {
   end_chunk();
 }
 
-// The response is charged for the bytes of a piece, not for its capacity.
+// The response is charged for the bytes of a chunk, not for its capacity.
 void RecordPacker::end_chunk() {
   if (chunk_.empty()) return;
   if (chunk_.size() < chunk_.capacity() / 8 * 7) chunk_.shrink_to_fit();

@@ -1,4 +1,3 @@
-// The response to a delete or a transaction, which is made after its changes.
 #include <algorithm>
 #include <utility>
 
@@ -40,7 +39,7 @@ api::Reply<bool> ResponseWalk::read(const Part& part, WalkBudget& budget) {
   return true;
 }
 
-// The previous values of a delete are what a range would have found in its place.
+// A delete's previous values are read as a range over the same keys, just before the delete.
 RangeWalk& ResponseWalk::begin_range(const Part& part) {
   if (part.erase != nullptr) {
     erased_ = std::make_unique<Erased>();

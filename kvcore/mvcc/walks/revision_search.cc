@@ -62,7 +62,7 @@ bool RevisionSearch::take(const KeyTree::Block& block) {
 }
 
 std::int64_t RevisionSearch::finish() {
-  // Keys of the same revision are sorted by name later, so the last revision is visited whole.
+  // Keys of equal revision are sorted by name later, so visit all keys of the last revision.
   std::int64_t last = 0;
   while (!heap_.empty() && (wanted_ > 0 || heap_.front().position == last)) {
     std::ranges::pop_heap(heap_, std::greater(), &Candidates::position);

@@ -12,11 +12,11 @@
 
 namespace conclave::mvcc {
 
-// Spares one step of a RangeWalk the keys that cannot be in its response, if the request filters by
-// a revision, or asks for the first few keys in the order of a revision. Each contender for a lock
-// reads its queue in that way, so a look at every key would make a long queue's cost quadratic.
+// Lets one step of a RangeWalk skip keys that cannot be in the response. It applies if the request
+// filters by revision, or asks for the first few keys in revision order. Each contender for a lock
+// reads its queue that way, so visiting every key would make a long queue's cost quadratic.
 //
-// The index must not change during its life.
+// The index must not change while this object exists.
 class RevisionSearch {
  public:
   // Gets each key that may be in the response, in no particular order.

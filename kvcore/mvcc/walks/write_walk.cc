@@ -6,8 +6,8 @@
 namespace conclave::mvcc {
 namespace {
 
-// The most that the compares of a writing transaction may look at. It is a rule of apply: it must
-// be the same on all members, so that all accept or refuse the same transactions.
+// Limits the work for the compares of a writing transaction. It is checked when entries are
+// applied, so it must be equal on all members, or they would refuse different transactions.
 constexpr WalkBudget kComparesMax{.work = 2'000'000, .bytes = 128 << 20};
 
 }  // namespace
@@ -81,7 +81,7 @@ bool WriteWalk::erase_some(const etcdserverpb::DeleteRangeRequest& request, Walk
     changes_.erase(request.key(), budget);
     return true;
   }
-  std::vector<std::string_view> keys;  // in the index, which must not change while it is visited
+  std::vector<std::string_view> keys;  // erased later: the index must not change during a visit
   std::optional<std::string> stopped_at;
   const auto may_do = [&](std::string_view key, std::size_t work, std::uint64_t bytes) {
     if (budget.spent()) stopped_at = key;
@@ -110,7 +110,7 @@ class WriteWalk::Responder {
   explicit Responder(const WriteWalk& walk)
       : walk_(walk), before_(walk.store_->current_ - (walk.changes_.count() > 0 ? 1 : 0)) {}
 
-  // The newest revision that the next operation sees, and that the last one's response names.
+  // The newest revision that the next operation sees, and that the last one's header reports.
   std::int64_t visible_revision() const { return before_ + (changes_ > 0 ? 1 : 0); }
 
   void fill(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse& response) {

@@ -12,8 +12,8 @@
 
 namespace conclave::replica {
 
-// Identifies this member's clients while authentication is on, and checks their rights for calls
-// that need no log entry. The state machine checks log entries when it applies them.
+// Identifies this member's clients while authentication is on, and checks their permissions for
+// calls that need no log entry. The state machine checks log entries when it applies them.
 class Callers {
  public:
   explicit Callers(Core& core) : core_(core), tokens_(core.options.token_time_to_live) {}
@@ -26,15 +26,15 @@ class Callers {
   // Returns the user whom the credentials prove; an empty caller if there are none. Refused if the
   // token is not valid.
   api::Reply<auth::Caller> identify(const api::Credentials* credentials, Instant now);
-  // Checks the rights for a call that this member answers from its applied state.
+  // Checks the permissions for a call that this member answers from its applied state.
   std::optional<api::Refusal> refusal_of(const api::AnyCall& call, Instant now);
 
   // Whether another member gave the client its token, and this one has not applied that login yet.
   bool is_ahead(const api::Credentials* credentials) const;
-  // Calls `go_on` as soon as this member has applied the login behind the token, or when the
-  // request times out; at once if too many wait already.
+  // Calls `go_on` once this member has applied the token's login, or when the request times out. If
+  // too many requests are waiting already, `go_on` is called at once.
   struct Waiter {
-    std::optional<RequestId> id;  // none: it is no call, but creates or cancels a watcher
+    std::optional<RequestId> id;  // nullopt for a request that creates or cancels a watcher
     const google::protobuf::Message* response;
     std::function<void(Instant)> go_on;
   };

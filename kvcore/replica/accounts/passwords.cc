@@ -52,7 +52,7 @@ std::optional<Refusal> Passwords::hash(RequestId id, google::protobuf::Message* 
   return begin({id, response, std::move(proposal), deadline}, std::move(password), "");
 }
 
-// Logins under one name, which anybody can send, must not take the places of all other users.
+// Anybody can flood the queue with logins under one name, and that must not lock out other users.
 bool Passwords::has_room_for(const std::string& user) const {
   if (in_flight_.size() < kInFlightMax) return true;
   std::size_t own = 0;

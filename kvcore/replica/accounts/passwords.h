@@ -39,13 +39,13 @@ class Passwords {
  private:
   // More than this many cannot be hashed before their callers give up.
   static constexpr std::size_t kInFlightMax = 1000;
-  // Beyond that, each user can still have this many under way.
+  // Beyond kInFlightMax, each user may still have this many jobs in flight.
   static constexpr std::size_t kPlacesOfEach = 16;
 
   struct InFlight {
     RequestId id;
     google::protobuf::Message* response;
-    Proposal proposal;  // lacks the hash or the token
+    Proposal proposal;  // still without the hash or the token
     Instant deadline;
   };
 

@@ -28,7 +28,7 @@ class LeaseKeeper {
 
   void add(const Renewal& renewal) { waiting_.push_back(renewal); }
 
-  // Returns the entry for all waiting renewals, or nothing while one is under way or during the
+  // Returns the entry for all waiting renewals, or nothing while one is in flight or during the
   // pause.
   std::optional<LeaseRenew> begin_renewal(std::uint64_t sequence, Instant now) {
     const auto due = next_renewal();
@@ -45,7 +45,7 @@ class LeaseKeeper {
     }
     return renew;
   }
-  // The time at which the entry under way was begun, if there is one.
+  // The time at which the entry in flight was begun, if there is one.
   std::optional<Instant> renewal_begun() const {
     return renewal_sequence_ == 0 ? std::nullopt : std::optional(begun_);
   }
@@ -57,9 +57,9 @@ class LeaseKeeper {
     if (renewal_sequence_ != 0 || waiting_.empty()) return std::nullopt;
     return pause_until_;
   }
-  // Returns the unanswered renewals of an applied entry that begin_renewal() has made. They belong
-  // to its last ids, in order. An entry that restart() took for lost counts too: on a slow disk,
-  // every entry is.
+  // Returns the unanswered renewals of an applied entry from begin_renewal(). They correspond to
+  // the entry's last ids, in order. This also works for an entry that restart() has assumed lost,
+  // which on a slow disk happens to every entry.
   std::vector<Renewal> finish_renewal(std::uint64_t sequence) {
     if (sequence == renewal_sequence_) {
       renewal_sequence_ = 0;
@@ -80,7 +80,7 @@ class LeaseKeeper {
     if (sequence == expiry_sequence_) expiry_sequence_ = 0;
   }
 
-  // The entries under way may be lost: their renewals go into the next one. Renewing twice does no
+  // The entries in flight may be lost: their renewals go into the next one. Renewing twice does no
   // harm.
   void restart() {
     waiting_.insert(waiting_.begin(), in_flight_.begin(), in_flight_.end());
@@ -89,7 +89,7 @@ class LeaseKeeper {
     expiry_sequence_ = 0;
   }
 
-  // Returns all callers. The entries under way may still be applied.
+  // Returns all callers. The entries in flight may still be applied.
   std::vector<RequestId> take_all() {
     std::vector<RequestId> all;
     for (const Renewal& renewal : in_flight_) all.push_back(renewal.id);
@@ -113,7 +113,7 @@ class LeaseKeeper {
 
   std::vector<Renewal> waiting_;
   std::vector<Renewal> in_flight_;
-  std::uint64_t renewal_sequence_ = 0;  // 0: none under way
+  std::uint64_t renewal_sequence_ = 0;  // 0: none in flight
   std::uint64_t expiry_sequence_ = 0;
   Instant begun_{};
   Instant pause_until_{};

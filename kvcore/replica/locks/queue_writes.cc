@@ -5,8 +5,8 @@
 
 namespace conclave::replica {
 
-// Each new record pays for checking two old ones, so that the records of keys that have gone are
-// dropped faster than new ones come.
+// Each new record triggers a check of two old records, so that the records of deleted keys are
+// dropped faster than new records arrive.
 void QueueWrites::add(const Proposal& proposal) {
   constexpr std::size_t kUncheckedMax = 64;
   QueueWrite& added = writes_.emplace_back();
@@ -62,7 +62,7 @@ void QueueWrites::installed(Proposals& proposals) {
     const std::optional<Entered> place = find(write);
     const auto call = place ? proposals.take(write.sequence()) : std::nullopt;
     if (!place || !call) continue;
-    // A client may have sent a transaction of the same form, and needs the whole response.
+    // A client's own Txn may have the same form. Its full response is unknown, so report a timeout.
     if (!is_own_call(call->id)) {
       core_.answer(call->id, api::Refusal::timeout);
       continue;

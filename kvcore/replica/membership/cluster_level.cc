@@ -19,7 +19,7 @@ Proposal level_proposal(Level level) {
   Proposal proposal;
   proposal.set_version(format_version(level));
   proposal.set_level(level);
-  proposal.mutable_lease_renew();  // of no lease
+  proposal.mutable_lease_renew();  // an empty renewal is a no-op
   return proposal;
 }
 
@@ -49,14 +49,14 @@ Level LevelUpgrade::level_of_all() const {
 
 Level LevelUpgrade::level_to_propose() const {
   const Level present = cluster_level(core_.state);
-  // A follower's entry might arrive long after its decision.
+  // Only the leader uses its peers' levels: a follower's proposal could be stale when it arrives.
   return core_.leads() ? std::max(present, level_of_all()) : present;
 }
 
 void LevelUpgrade::proceed(Instant now) {
   const Level recorded = core_.state.membership().level();
   CONCLAVE_CHECK(recorded >= flushed_, "the recorded level never falls");
-  // A program below the level refuses the directory only once the store has the level.
+  // An older release refuses the data directory only once the store has the new level, so flush.
   if (recorded > flushed_) checkpoints_.flush();
   flushed_ = recorded;
   if (recorded >= core_.options.level) return;

@@ -104,7 +104,7 @@ std::vector<Proposal> first_proposals(const Core& core) {
   if (!core.is_undated()) return {};
   const raft::Log& log = core.raft.log();
   for (raft::Index index = core.state.applied_index() + 1; index <= log.last_index(); ++index) {
-    if (!log.at(index).payload.empty()) return {};  // an earlier leader has decided
+    if (!log.at(index).payload.empty()) return {};  // an earlier leader has decided the bump
   }
   const std::int64_t lag =
       core.options.microseconds_since_1970() - core.state.store().current_revision();
@@ -120,8 +120,8 @@ bool outlasts_restore(const Membership& running, const Membership& restored, con
          majority(running) + majority(restored) <= restored.config().voters.size();
 }
 
-// All members, which is this one, have its level. The entry's version also keeps older programs
-// from passing over it.
+// The entry raises the cluster to this member's level, which is safe because no other member is
+// left. The entry's version also keeps older releases from skipping it.
 raft::Entry force_new_cluster_entry(raft::LogPosition last, const Member& self,
                                     std::int64_t revision_bump, std::uint64_t lineage,
                                     const std::vector<std::string>& peer_urls) {

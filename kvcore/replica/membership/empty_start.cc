@@ -36,7 +36,7 @@ bool holds_data(const ListedPeer& peer) {
   return peer.answer && !has_no_history(*peer.answer) && !peer.answer->membership.empty();
 }
 
-// The member's id is compared because an old answer of DNS may lead to another member.
+// Also compares the member's id, because a stale DNS record may point to another member.
 bool founds_same_cluster(const EmptyMember& member, const ListedPeer& peer) {
   if (!peer.answer) return false;
   const ClusterDescription& answer = *peer.answer;
@@ -44,7 +44,7 @@ bool founds_same_cluster(const EmptyMember& member, const ListedPeer& peer) {
          answer.standing.member == peer.founder.id;
 }
 
-// A leader stays in office for a moment after it has lost its majority, so the links count too.
+// A leader keeps its role briefly after losing its majority, so check its links too.
 bool has_running_majority(const ClusterDescription& answer) {
   const Standing& standing = answer.standing;
   const std::set<raft::NodeId>& voters = answer.membership.config().voters;
@@ -54,8 +54,8 @@ bool has_running_majority(const ClusterDescription& answer) {
   return standing.phase == Phase::with_leader && 2 * running > std::ssize(voters);
 }
 
-// Two voters have no majority without the empty one, as when a single member gets its second. The
-// other voter then has every committed entry; see raft::Node::counts_voteless().
+// In a cluster of two voters, there is no majority without the empty member. But the other voter
+// has every committed entry, so recovering from it is safe; see raft::Node::counts_voteless().
 bool is_other_of_pair(const EmptyMember& member, const ClusterDescription& answer) {
   const raft::ConfigState& config = answer.membership.config();
   const Member* self = find_by_peer_urls(answer.membership, member.founder.peer_urls);
@@ -98,7 +98,7 @@ EmptyStart enter_cluster(const EmptyMember& member, const ClusterDescription& cl
   return {.kind = EmptyStart::Kind::recover, .cluster = cluster, .self = *self};
 }
 
-// Says why there is neither a cluster to found nor one to enter.
+// Says why this member can neither found a cluster nor join one.
 std::string describe_obstacle(const EmptyMember& member, const ListedPeers& peers) {
   const std::string silent = names_of_peers(peers, [](const ListedPeer& peer) {
     return !peer.answer || (!has_no_history(*peer.answer) && !holds_data(peer));
@@ -121,8 +121,8 @@ std::string describe_obstacle(const EmptyMember& member, const ListedPeers& peer
          "and check that each peer URL leads to its member";
 }
 
-// Whoever has had a vote or an entry of this member is past the phase `founding`. So if all peers
-// answer and none is, the member has no promise to keep, unless those peers were wiped too.
+// A peer that has received a vote or an entry from this member is past the phase `founding`. So if
+// no peer is past it, this member has no promises to keep, unless those peers were wiped too.
 EmptyStart decide_for_auto(const EmptyMember& member, const ListedPeers& peers) {
   const auto agrees = [&](const ListedPeer& peer) { return founds_same_cluster(member, peer); };
   if (std::ranges::all_of(peers, agrees)) return {};
@@ -169,7 +169,7 @@ const Member* find_by_peer_urls(const Membership& membership,
   for (const Member& member : members) {
     if (std::ranges::is_permutation(member.peer_urls, urls)) return membership.find(member.id);
   }
-  // This comes second, because earlier releases let two members have one address in two spellings.
+  // Exact matches come first, since earlier releases allowed one address in two spellings.
   for (const Member& member : members) {
     if (are_same_addresses(member.peer_urls, urls)) return membership.find(member.id);
   }

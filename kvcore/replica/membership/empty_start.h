@@ -31,7 +31,7 @@ struct Standing {
   std::set<raft::NodeId> linked{};  // the peers to which this member is connected
 };
 
-// A member's answer to a peer that has no data and asks about the cluster.
+// A member's response to a peer that has no data and asks about the cluster.
 struct ClusterDescription {
   std::uint64_t cluster_id = 0;  // an empty member reports the id that it would give a new cluster
   Membership membership;

@@ -20,9 +20,9 @@ std::optional<PeerRefusal> refusal_of_peer(const Membership& membership, std::ui
     return PeerRefusal{"member " + hex(caller.member) +
                        " belongs to a copy of this cluster that --force-new-cluster has split off"};
   }
-  // The forced member has lost its lineage if release 0.8 has made its store anew from the log.
+  // The caller may have lost its lineage because release 0.8 rebuilt its store from the log.
   if (membership.find(caller.member) != nullptr) return std::nullopt;
-  // The forced member had not yet heard of this one.
+  // The caller was added by an entry that the forced member never received.
   return PeerRefusal{"member " + hex(caller.member) + " was removed by --force-new-cluster",
                      /*is_final=*/true, /*is_given_up=*/true};
 }

@@ -29,7 +29,7 @@ struct PeerRefusal {
 std::optional<PeerRefusal> refusal_of_peer(const Membership& membership, std::uint64_t own_lineage,
                                            const Introduction& caller);
 
-// Says which machines can reach this process at some peer URLs. `elsewhere` means that the URLs do
+// Says which hosts can reach this process at some peer URLs. `elsewhere` means that the URLs do
 // not seem to point to this process, which is also the result behind NAT.
 enum class Reach : std::uint8_t { elsewhere, from_this_host, from_others };
 

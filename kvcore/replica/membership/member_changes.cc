@@ -67,7 +67,7 @@ std::optional<Refusal> MemberChanges::propose(const MemberChange& change, std::s
   }
 }
 
-// A member that does not answer is removed after an election timeout.
+// Sends the member a RemovalNotice. Returns true once it replies, or after an election timeout.
 bool MemberChanges::has_had_notice(raft::NodeId member, Instant now) {
   if (core_.peer_levels.present(member) == kUnknownLevel || !contacts_.is_there(member, now) ||
       !core_.raft.config().is_voter(member)) {
@@ -223,7 +223,7 @@ void MemberChanges::answer_moves() {
 }
 
 void MemberChanges::expire(Instant now) {
-  // Before the member takes calls again: Turns::prepare_for_removal().
+  // Forget notices before their members accept calls again; see Turns::prepare_for_removal().
   std::erase_if(notices_, [&](const auto& notice) {
     return now - notice.second.sent >= 2 * core_.options.election_timeout();
   });

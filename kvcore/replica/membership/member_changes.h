@@ -27,9 +27,9 @@ class MemberChanges {
   Contacts& contacts() { return contacts_; }
 
   // Appends a change to the log. Only for the leader. `payload`: the whole proposal. Only one
-  // change is under way at a time, so what is checked here still holds when it is applied.
+  // change is in flight at a time, so what is checked here still holds when it is applied.
   std::optional<api::Refusal> propose(const MemberChange& change, std::string payload, Instant now);
-  // This member has answered its RemovalNotice.
+  // Call this when `member` has replied to its RemovalNotice.
   void may_remove(raft::NodeId member);
   // Fills in the response of the call once the change is applied.
   void fill(const MemberChange& change, google::protobuf::Message& response) const;
@@ -71,7 +71,7 @@ class MemberChanges {
   Elections& elections_;
   Contacts contacts_;
   std::vector<LeaderMove> moves_;
-  std::map<raft::NodeId, Notice> notices_;  // of the removals that are asked for
+  std::map<raft::NodeId, Notice> notices_;  // the RemovalNotices sent for pending removals
 };
 
 }  // namespace conclave::replica

@@ -8,7 +8,7 @@
 namespace conclave::replica {
 namespace {
 
-// If all paths are broken, each member gets one try within this time.
+// If all paths are broken, each member gets at most one attempt to lead within this time.
 constexpr Duration kShunTime = std::chrono::seconds(30);
 constexpr std::size_t kLongProbeBytes = 10'000;                   // more than a jumbo frame
 constexpr Duration kSlowestByte = std::chrono::microseconds(32);  // 250 kbit/s
@@ -20,7 +20,7 @@ bool is_heartbeat_or_response(const raft::Message& message) {
 
 }  // namespace
 
-// TCP's own retries take this long, whatever the election timeout is.
+// TCP's retransmissions need about a second, however short the election timeout is.
 Duration Paths::patience() const {
   return std::max<Duration>(core_.options.election_timeout(), std::chrono::seconds(1));
 }
@@ -36,7 +36,7 @@ void Paths::sending(raft::NodeId to, PeerContent& content) {
   auto* message = std::get_if<raft::Message>(&content);
   if (message == nullptr || !is_heartbeat_or_response(*message)) return;
   message->arrivals = peers_[to].arrivals;
-  // The last heartbeat of a leader that steps down is sent only afterwards.
+  // A leader's last heartbeat is sent after it has stepped down, and must report it as stuck.
   message->is_stuck = message->kind == raft::MessageKind::heartbeat
                           ? reign_.is_stuck || !core_.leads()
                           : overdue(to) >= patience();
@@ -97,14 +97,14 @@ void Paths::tick_leader() {
     if (path.arrivals == 0) continue;
     // Raft sends a follower that lacks entries an append after each heartbeat, or a snapshot.
     path.wait = follower->second.match < log.last_index() ? path.wait + tick : Duration();
-    // Another follower may have committed them already.
+    // Use the entries that this follower lacks, which may be committed already through another.
     if (peers_[id].hides_chunks) path.grace = time_for_entries_after(follower->second.match);
-    // Making and loading a snapshot take time too, so such a wait alone proves nothing.
+    // Creating and loading a snapshot take time, so a wait for a snapshot proves no broken path.
     if (follower->second.state != raft::ProgressState::snapshot)
       longest = std::max({longest, overdue(id), path.complaint + tick});
     if (path.complaint == Duration()) continue;
     path.complaint += tick;
-    // Only the other followers can show at which end of this path the fault is.
+    // Probes from the other followers show whether the fault is at the leader or at this follower.
     reign_.wants_probe = true;
   }
   const auto lacks_quorum_for = [this, longest](Duration length) {
@@ -122,7 +122,7 @@ void Paths::tick_leader() {
   if (lacks_quorum_for(factor * patience())) step_down(progress);
 }
 
-// An election helps only if the others can hold it without this member, whose log is the longest.
+// Steps down only if the others can elect a leader without this member, whose log is the longest.
 void Paths::step_down(const std::map<raft::NodeId, raft::ProgressView>& progress) {
   raft::Votes others;
   raft::NodeId successor = 0;
@@ -141,17 +141,17 @@ void Paths::step_down(const std::map<raft::NodeId, raft::ProgressView>& progress
   core_.raft.abdicate(successor);
 }
 
-// A probe is a write for no term, which the leader counts and ignores. Short probes tell when the
-// path works again. A long one can block a narrow path for some seconds, so it is rare.
+// A probe is a forwarded write with term 0, which the leader counts and ignores. Short probes show
+// when the path works again. Long probes are rare, because they can block a slow path for seconds.
 void Paths::tick_follower() {
   Path& path = reign_.paths[reign_.leader];
   if (path.arrivals == 0) return;
   if (reign_.has_forwarded) path.wait += core_.options.tick;
-  // A write stays on its way when its caller gives up.
+  // Never shrink the grace time, because a write stays in flight even if its caller gives up.
   path.grace = std::max(path.grace, time_for_bytes_);
   const bool is_waiting = 2 * path.wait >= patience();
-  // A blocked link is made anew within seconds, and then works until the next long write. So the
-  // time adds up, and is forgotten slowly.
+  // A blocked link reconnects within seconds, and then works until the next long write. So
+  // blocked_time accumulates across such episodes, and decays slowly.
   const Duration step =
       2 * overdue(reign_.leader) >= patience() ? core_.options.tick : -core_.options.tick / 3;
   reign_.blocked_time =

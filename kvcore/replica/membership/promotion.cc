@@ -5,11 +5,11 @@
 namespace conclave::replica {
 namespace {
 
-// The last 28 bits of the id. An id that an earlier release has drawn has them once in 2^28 times.
+// The mark is the id's last 28 bits. A random id from an older release has it once in 2^28 times.
 constexpr raft::NodeId kLateVoteMask = 0xfffffff;
 constexpr raft::NodeId kLateVoteMark = 0x1a7e07e;
 
-// Under load, a follower is never quite level with its leader.
+// A learner may lag by this much, because under load a follower never catches up completely.
 constexpr raft::Index kLagEntriesMax = 1000;
 
 // From its promotion on, every write waits for this member. So it must have the data, and must have

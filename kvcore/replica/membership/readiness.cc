@@ -18,7 +18,7 @@ void Readiness::tick() {
   for (const raft::NodeId peer : core_.peer_levels.linked()) core_.send(peer, LinkReport{});
 }
 
-// A member that restarts, or whose machine dies, gets and loses its links at different times.
+// A member that restarts or dies gains and loses its links one by one, so report only long gaps.
 void Readiness::count_missing_links(const std::set<raft::NodeId>& unlinked) {
   const Duration timeout =
       std::max<Duration>(std::chrono::seconds(10), 5 * core_.options.election_timeout());
@@ -60,7 +60,7 @@ std::string Readiness::obstacle() const {
     return "this member has no connection with " + name_of(voter) + " yet, although " +
            name_of(link_to(voter)) + " has one";
   }
-  // A question or its answer may be lost, so the wait is limited.
+  // A question or its response may be lost, so the wait is limited.
   const bool awaits_responses =
       !unlinked.empty() && ticks_asked_ < core_.options.election_ticks &&
       std::ranges::any_of(core_.peer_levels.linked(),

@@ -78,7 +78,7 @@ std::size_t ReadWalks::count_max(std::uint64_t client) const {
   return client == 0 ? limits_.count : kWalksPerClient;
 }
 
-// A hash or a count makes no long response, and needs no room.
+// A short response, such as a hash or a count, never waits for memory.
 bool ReadWalks::can_continue(const Entry& entry, bool is_oldest) const {
   if (entry.walk && entry.byte_count() < api::ResponseRoom::kShortBytes) return true;
   if (entry.room != nullptr) return entry.room->ask() != Verdict::wait;

@@ -23,7 +23,7 @@ void Reads::read_linearizable(RequestId id, const api::AnyCall& call, Instant no
 }
 
 void Reads::read_applied(RequestId id, const api::AnyCall& call, Instant now) {
-  // The list of all leases needs rights to the keys of each, which its walk checks step by step.
+  // Listing all leases needs permissions for each lease's keys, so its walk checks them instead.
   if (core_.state.accounts().enabled() && !std::holds_alternative<api::LeaseLeasesCall>(call)) {
     if (const auto refusal = callers_.refusal_of(call, now)) return core_.answer(id, refusal);
   }
@@ -75,7 +75,7 @@ void Reads::read_applied(RequestId id, const api::AnyCall& call, Instant now) {
 void Reads::read_public_status(RequestId id, const api::StatusCall& call, Instant now) {
   static_cast<void>(reader_.read(call, now));
   etcdserverpb::StatusResponse& response = *call.response;
-  // Those fields tell the levels of all members.
+  // The unknown fields hold the levels of all members, which are not public.
   response.DiscardUnknownFields();
   api::set_server_name(response);
   core_.answer(id, std::nullopt);
@@ -104,8 +104,8 @@ void Reads::walk(RequestId id, Response* response, Begin begin, Instant now) {
   walks_.add_later(id, response, begin_later, now);
 }
 
-// The rights that a client needs depend on the keys of a lease, which may change between two steps.
-// So the walk checks them whenever it looks at a lease.
+// The permissions that a client needs depend on the keys of a lease, which may change between two
+// steps. So the walk checks them whenever it looks at a lease.
 template <class Call, class Begin>
 void Reads::walk_leases(RequestId id, const Call& call, Begin begin, Instant now) {
   const bool is_member = call.credentials != nullptr && call.credentials->is_member;
@@ -134,12 +134,12 @@ void Reads::walk_leases(RequestId id, const Call& call, Begin begin, Instant now
 
 void Reads::complete_write(RequestId id, google::protobuf::Message* response,
                            mvcc::ResponseWalk& walk, mvcc::WalkBudget& slice, Instant now) {
-  // Unlike a read, it cannot give back what it has and begin again later. So it makes only a short
-  // response before it asks for memory.
+  // Unlike a read, a write's response cannot be discarded and restarted later. So build only a
+  // short part of it before asking for memory.
   mvcc::WalkBudget given{
       std::min(ReadWalks::budget_of_first_step().work, core_.options.apply_slice.work),
       api::ResponseRoom::kShortBytes};
-  // A member's own writes read little, and must not end without their outcome.
+  // An internal call reads little and must learn its outcome, so it gets no limit.
   if (is_own_call(id)) given = mvcc::WalkBudget::unlimited();
   mvcc::WalkBudget left = given;
   const api::Reply<bool> done = walk.step(left);
@@ -164,7 +164,7 @@ void Reads::begin_round(Instant now) {
 }
 
 // Identifies a round of ReadIndex. It is never used again, not even after a restart: otherwise a
-// late answer to an earlier round could confirm a new one.
+// late response to an earlier round could confirm a new one.
 std::string Reads::context() const {
   return std::to_string(core_.options.incarnation) + "." + std::to_string(round_);
 }
@@ -190,7 +190,7 @@ void Reads::confirm(const std::vector<raft::ReadState>& states) {
 }
 
 void Reads::serve_confirmed(Instant now) {
-  // A client takes the answer as a sign that this member serves. So the reads wait until it does.
+  // A client takes a response as a sign that this member serves, so wait until the member has data.
   if (confirmed_.empty() || !core_.has_data()) return;
   while (!confirmed_.empty() && confirmed_.begin()->first <= core_.state.applied_index()) {
     const Waiting read = confirmed_.begin()->second;

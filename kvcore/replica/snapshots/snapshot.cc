@@ -227,7 +227,7 @@ Result<void> SnapshotReader::begin_anew(const NewBeginning& beginning) {
   if (Result<void> restored = alarms.restore(head_->alarms()); !restored) return restored;
   alarms.forget_quotas();
   head_->set_alarms(alarms.encode());
-  // The data keep their level, and the first level knows no revisions that were skipped.
+  // The new cluster keeps the old level. A revision bump needs at least kAccountsLevel.
   Membership former;
   Membership members;
   if (Result<void> restored = former.restore(head_->membership()); !restored) return restored;

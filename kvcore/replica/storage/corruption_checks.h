@@ -10,8 +10,8 @@
 
 namespace conclave::replica {
 
-// This member's part in HashChecks: it hashes its data when a check wants that, and raises the
-// alarm CORRUPT for a member whose data differ.
+// Drives HashChecks on this member: hashes the data when a check asks for it, and raises the alarm
+// CORRUPT for a member whose data differ.
 class CorruptionChecks {
  public:
   CorruptionChecks(Core& core, Proposals& proposals, Reads& reads);

@@ -38,17 +38,17 @@ struct HashAnswer {
 // Finds a member whose data differ from those of the others. With correct programs on sound
 // hardware there is none.
 //
-// The leader regularly asks all members, itself among them. If more than half of them agree, the
-// others are reported; if there is no such majority, member 0 stands for all of them, as in etcd.
-// Besides, a member that starts with data asks the others once: it must not serve if at least as
-// many differ from it as agree with it.
+// The leader regularly asks all members, including itself, for a hash. If more than half agree, it
+// reports the others. Without such a majority it reports member 0, which means all, as in etcd. A
+// member that starts with data also asks once, and must not serve if at least as many members
+// differ from it as agree with it.
 //
 // Pure: the owner passes in time, answers and hashes, and carries out the Work that next() returns.
 class HashChecks {
  public:
   struct Options {
     Duration interval{};    // between the leader's checks; zero: none
-    bool at_start = false;  // of a member that has data and is not alone
+    bool at_start = false;  // check once at the start; for a member with data
     Duration patience{};    // a member that has not answered by then is left out
     // The number of the first request. It must differ in each run of the process, so that a late
     // response to an earlier run cannot match.

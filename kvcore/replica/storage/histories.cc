@@ -9,13 +9,13 @@
 namespace conclave::replica {
 namespace {
 
-// A proposal begins with a name that no other has. All releases must compute the same digest.
+// Hashes only the start of a proposal, which is unique. All releases must compute the same digest.
 std::uint32_t digest_of_payload(std::string_view payload) {
   constexpr std::size_t kNameBytesMax = 96;
   return payload.empty() ? 0 : crc32c(payload.substr(0, kNameBytesMax)) | 1;
 }
 
-// All leaders begin with the same empty entry, so the entry before stands for it. 0: unknown.
+// Every leader's first entry is empty, so use the last non-empty entry's digest. 0 means unknown.
 std::uint32_t digest_at(const Core& core, raft::LogPosition position) {
   const raft::Log& log = core.raft.log();
   if (!log.matches(position)) return 0;
@@ -48,7 +48,7 @@ bool contradicts(const Core& core, const raft::Message& append, std::uint32_t lo
          std::ranges::any_of(append.entries, differs);
 }
 
-// The sender of a snapshot has dropped the entries that could differ, but it still has the keys.
+// The snapshot's sender has dropped the entries that could differ, so compare recent keys instead.
 bool lacks_last_changes(const StateMachine& state, const StateMachine& arrived) {
   constexpr std::int64_t kRevisions = 32;
   const mvcc::Store& own = state.store();
@@ -65,7 +65,7 @@ bool lacks_last_changes(const StateMachine& state, const StateMachine& arrived) 
     request.set_revision(std::max(last, other.compact_revision()));
     const auto theirs = other.range(request);
     if (!ours || !theirs) continue;
-    // A value alone may differ by a fault of one member's memory, which the snapshot mends.
+    // Compare only revisions. A value may differ by a memory fault, which the snapshot repairs.
     const std::int64_t our = ours->kvs().empty() ? 0 : ours->kvs(0).mod_revision();
     const std::int64_t their = theirs->kvs().empty() ? 0 : theirs->kvs(0).mod_revision();
     if (our != their && (request.revision() == last || (their != 0 && their <= last))) return true;
@@ -90,7 +90,7 @@ void compact_log(Core& core, raft::Index index) {
 }
 
 void Histories::stamp(raft::Message& message) const {
-  if (message.term != 0 && message.term < core_.raft.term()) return;  // it has waited for a sync
+  if (message.term != 0 && message.term < core_.raft.term()) return;  // a sync has delayed it
   Landmark own = landmark_of(core_.state);
   own.set_digest(digest_at(core_, {own.term(), own.index()}));
   own.set_log_digest(digest_at(core_, {message.log_term, message.log_index}));
@@ -121,8 +121,8 @@ bool Histories::accepts(const raft::Message& message, std::uint64_t data_incarna
     has_lost_log_ |= !node.is_halted() && !node.voteless() && seen.kept() > node.log().last_index();
     landmarks_[sender->id] = seen;
   }
-  // No entry makes this many revisions, so the stranger comes from a copy that was forced
-  // before stores recorded a lineage.
+  // No entry creates this many revisions. So an unknown sender with such a revision belongs to a
+  // copy of the cluster that was forced before stores recorded a lineage.
   constexpr double kRevisionsPerEntryMax = 100'000;
   const raft::Index entries = seen.index() - std::min(seen.index(), core_.state.applied_index());
   const bool is_bumped =
@@ -135,7 +135,7 @@ bool Histories::accepts(const raft::Message& message, std::uint64_t data_incarna
 std::string Histories::describe() const {
   std::map<raft::NodeId, Landmark> known = landmarks_;
   known[core_.raft.id()] = landmark_of(core_.state);
-  // Renewals of leases make entries too, but only changes of keys make revisions.
+  // Sort by revision first: lease renewals add entries too, but only key changes add revisions.
   std::multimap<std::pair<std::int64_t, raft::Index>, std::string, std::greater<>> by_length;
   for (const Member& member : core_.state.membership().all()) {
     const Landmark& seen = known[member.id];

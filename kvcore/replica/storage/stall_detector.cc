@@ -41,7 +41,7 @@ Duration StallDetector::Wait::count(std::uint64_t current, Duration tick) {
 Stall StallDetector::tick(const Awaited& awaited) {
   const Duration log_wait = log_write_.count(awaited.log_write, tick_);
   if (is_disk_slow()) slow_for_ -= tick_;
-  // A write that hangs is a stall, which is reported only while it lasts.
+  // A write that hangs is reported as a stall while it lasts, and not as a slow disk afterwards.
   if (log_wait >= kSlowWriteTime)
     slow_for_ = log_wait < kStallTimeout ? kSlowDiskMemory : Duration();
   return {

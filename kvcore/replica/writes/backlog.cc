@@ -6,10 +6,10 @@ namespace conclave::replica {
 
 bool Backlog::has_more() const {
   const raft::Index applied = core_.state.applied_index();
-  // The log begins beyond the state while a snapshot is being installed, which replaces both.
+  // While a snapshot is being installed, the log begins beyond the applied index, so apply nothing.
   if (applied >= last_ || applied < core_.raft.log().compacted().index) return false;
-  // Proposals stop long before this. But entries that copy values make far more than their own
-  // size, and a member that catches up gets many of them at once.
+  // New proposals are refused long before this limit. But an entry that copies values adds far more
+  // than its own size, and a member that catches up gets many such entries at once.
   return core_.state.is_amid_entry() ||
          core_.state.store().uncommitted_growth_bytes() / 4 < core_.options.max_uncommitted_bytes;
 }
@@ -26,8 +26,8 @@ Result<const raft::Entry*> Backlog::prepare_next() {
   const bool has_request = entry.kind == raft::EntryKind::normal && !entry.payload.empty();
   if (has_request && !goes_on && !parse(entry)) return unreadable_entry(entry.index);
   if (has_request && !core_.state.prepare(proposal(), slice_)) return nullptr;
-  // Batches for the store are taken between entries only. So a slice ends with an entry that took
-  // several, or a row of such entries would keep the store waiting.
+  // Batches for the store are taken only between entries. So end the slice after an entry that
+  // needed several slices, or a series of such entries would starve the store.
   if (goes_on) slice_ = {};
   slice_.take(mvcc::WalkBudget::kWorkOfChange, entry.payload.size());
   return &entry;

@@ -14,14 +14,14 @@ using api::Refusal;
 // The size of a transaction that takes or releases a lock, with room to spare.
 constexpr std::size_t kTurnBytesMax = 2 << 10;
 
-// The key that the transaction deletes first, if it begins with that.
+// If the transaction's first operation is a delete, returns its key. Otherwise returns null.
 const std::string* released_by(const etcdserverpb::TxnRequest& txn) {
   if (txn.success().empty() || !txn.success(0).has_request_delete_range()) return nullptr;
   return &txn.success(0).request_delete_range().key();
 }
 
-// The leader refuses some writes by its own alarms and accounts. If a follower could answer a
-// change of those first, the client's next write might be judged by the state before the change.
+// The leader refuses some writes based on its own alarms and accounts. If a follower acknowledged a
+// change of these first, the leader might check the client's next write against the old state.
 bool changes_admission(const Proposal& proposal) {
   return proposal.has_alarm_change() || (concerns_accounts(proposal) && !proposal.has_login());
 }
@@ -105,7 +105,7 @@ std::optional<Refusal> Proposals::send(Write write, Instant now) {
   }
   if (refusal && (*refusal != Refusal::no_leader || write.response == nullptr)) return refusal;
   if (write.response == nullptr) return std::nullopt;
-  // In a group of one no entry can be lost.
+  // In a cluster of one, no entry can be lost, so the payload is not kept.
   if (core_.is_grouped()) pending.proposal = std::move(payload);
   if (refusal) {
     if (pending.proposal.empty()) return refusal;
@@ -158,7 +158,7 @@ std::optional<Refusal> Proposals::append(Proposal& proposal, const WriteCosts::C
   payload = proposal.SerializeAsString();
   append_lone(/*has_company=*/true);
   if (proposal.has_member_change()) {
-    // The leader checks rights here: the follower may not know yet that authentication is on.
+    // The leader checks permissions here: the follower may not know yet that authentication is on.
     if (const auto refusal = core_.state.refuse_for_permissions(proposal)) return refusal;
     return members_.propose(proposal.member_change(), payload, now);
   }
@@ -255,7 +255,7 @@ void Proposals::receive(raft::NodeId from, Forward forward, Instant now) {
   if (is_client_write(proposal)) {
     if (const auto refusal = refuse_for_growth()) return refuse(*refusal);
   }
-  // The follower cannot know the values that entries of other members are about to put.
+  // Check the cost again, since the follower could not know the values in other members' entries.
   const WriteCosts::Cost cost = costs_.of(proposal);
   if (const auto refusal = costs_.refusal_of(cost)) return refuse(*refusal);
   std::string payload;

@@ -122,7 +122,7 @@ bool StateMachine::prepare(const Proposal& proposal, mvcc::WalkBudget& budget) {
                 copies ? store_->value_bytes({proposal.put().key(), {}}) : 0);
     return true;
   }
-  // Rights and alarms are checked once, against the state before the entry.
+  // Permissions and alarms are checked once, against the state before the entry.
   EntryWalk& walk = walk_ ? *walk_
                           : walk_.emplace(*store_, proposal, refusal_of(proposal),
                                           std::max(cluster_time_ms_, proposal.cluster_time_ms()));
@@ -139,7 +139,7 @@ Result<StateMachine::Outcome> StateMachine::apply(const raft::Entry& entry,
                            entry.index, proposal.version())};
   }
   membership_.raise_level(proposal.level());
-  membership_.set_dating(Dating::done);  // by this entry, or never
+  membership_.set_dating(Dating::done);  // only the first entry may bump the revision
   // The cluster time never runs backwards along the log.
   cluster_time_ms_ = std::max(cluster_time_ms_, proposal.cluster_time_ms());
   Result<Outcome> outcome = apply_request(proposal, response);

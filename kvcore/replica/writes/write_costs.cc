@@ -7,9 +7,9 @@ namespace conclave::replica {
 namespace {
 
 constexpr std::uint64_t kBytesPerWork = 128;
-// Reading a value from the storage, and looking at its key here.
+// The cost of reading a value from the storage, plus that of looking up its key here.
 constexpr std::size_t kWorkOfComparedValue = 32;
-// Shorter values in the log are not looked up: any key may be about to get one.
+// Values up to this size in the log are not tracked. Any key is assumed to be getting such a value.
 constexpr std::uint64_t kShortValueBytes = 1024;
 
 }  // namespace
@@ -36,7 +36,7 @@ WriteCosts::Cost WriteCosts::of(const Proposal& proposal) {
   return cost;
 }
 
-// Only one of the branches is carried out. The work counts both, since it only delays.
+// Only one branch is executed. `work` still counts both, since an overestimate merely delays.
 WriteCosts::Cost WriteCosts::of(const etcdserverpb::TxnRequest& txn, std::size_t& weighed) {
   Cost cost;
   for (const etcdserverpb::Compare& compare : txn.compare()) cost.work += work_of(compare, weighed);
@@ -57,7 +57,7 @@ WriteCosts::Cost WriteCosts::of(const etcdserverpb::TxnRequest& txn, std::size_t
   return cost;
 }
 
-// The value that is copied may be one that an entry ahead is still to put.
+// The value to be copied may come from an earlier entry that is not applied yet.
 WriteCosts::Cost WriteCosts::of(const etcdserverpb::PutRequest& put) {
   if (!put.ignore_value()) return {};
   const std::uint64_t stored = core_.state.store().value_bytes({put.key(), {}});
@@ -139,8 +139,8 @@ void WriteCosts::note_put(const etcdserverpb::PutRequest& put, raft::Index index
   known = {index, std::max<std::uint64_t>(known.bytes, put.value().size())};
 }
 
-// Short writes have more room, so that they pass a row of longer ones. A long one also waits until
-// the store has taken in most of what the last one made: else other clients' writes were refused.
+// Short writes have a higher limit, so that they can overtake long writes. A long write also waits
+// until the store has committed most earlier data, or other clients' writes would be refused.
 bool WriteCosts::admits(std::size_t work, std::size_t in_flight) const {
   const std::size_t limit = long_work();
   if (work <= limit / 64) return work == 0 || in_flight < 16 * limit;
@@ -158,7 +158,7 @@ std::optional<api::Refusal> WriteCosts::refusal_of(const Cost& cost) const {
   return has_room_(cost.copied_bytes) ? std::nullopt : std::optional(api::Refusal::no_space);
 }
 
-// As with other writes, one may exceed the bound.
+// As with other writes, the write that crosses the limit is still accepted.
 std::optional<api::Refusal> WriteCosts::refuse_for_memory(const Cost& cost) const {
   if (cost.copied_bytes == 0) return std::nullopt;
   const std::uint64_t ahead = copies_in_flight() + core_.state.store().uncommitted_growth_bytes();
@@ -169,7 +169,7 @@ std::optional<api::Refusal> WriteCosts::refuse_for_memory(const Cost& cost) cons
 void WriteCosts::appended(const Cost& cost) {
   if (cost.copied_bytes == 0) return;
   const raft::Index index = core_.raft.log().last_index();
-  // Entries of an earlier leadership may have been cut off.
+  // Drop the records of entries from an earlier term that were truncated from the log.
   while (!copies_.empty() && copies_.back().index >= index) copies_.pop_back();
   while (copies_.size() > 1 && copies_[1].index <= core_.state.applied_index()) copies_.pop_front();
   copies_.push_back({index, (copies_.empty() ? 0 : copies_.back().bytes) + cost.copied_bytes});

@@ -10,10 +10,10 @@
 namespace conclave::transport {
 namespace {
 
-// One call reads or writes at most a few pieces, since its thread also serves the clients.
+// One call reads or writes at most a few chunks, since its thread also serves the clients.
 constexpr std::size_t kDirectChunkBytes = 128 << 10;
 constexpr int kDirectChunksAtOnce = 8;
-// More than the buffer of a socket holds.
+// In total more than a socket's buffer holds, so close() reads all that has arrived.
 constexpr int kDirectChunksAtClose = 128;
 
 }  // namespace
@@ -51,8 +51,8 @@ void DirectConnection::on_ready(std::uint32_t events) {
   for (int i = 0; i < kDirectChunksAtOnce && read_some(); ++i) continue;
 }
 
-// The peer's ping may wait behind many packets, and this end may not read yet. So the peer gets a
-// sign of life in both cases without asking.
+// The peer's ping may be queued behind many packets, or this end may not be reading yet. In both
+// cases, this sends a pong without waiting for the ping.
 void DirectConnection::check_liveness(std::chrono::milliseconds passed,
                                       const KeepAlive& keep_alive) {
   const std::lock_guard lock(mutex_);
@@ -99,7 +99,7 @@ bool DirectConnection::receive(FrameReader::Found& found) {
     const bool is_sound = socket_.tls == nullptr
                               ? reader_.add(bytes, found)
                               : socket_.tls->decrypt(bytes, plain) && reader_.add(plain, found);
-    // On a slow link, one record of TLS can take seconds.
+    // On a slow link, one TLS record can take seconds, so a partial record counts as progress.
     found.has_data |= socket_.tls != nullptr && plain.empty();
     if (is_sound) return bytes.size() == buffer.size();
   }
@@ -150,18 +150,18 @@ void DirectConnection::await_what_is_due() {
   await((is_reading_ ? std::uint32_t{EPOLLIN} : 0) | (is_blocked_ ? std::uint32_t{EPOLLOUT} : 0));
 }
 
-// A socket that awaits nothing leaves the set, since epoll would still report its errors.
+// With no events, the socket is removed from epoll, which would otherwise still report its errors.
 void DirectConnection::await(std::uint32_t events) {
   if (events == awaited_) return;
   const int change = events == 0 ? EPOLL_CTL_DEL : awaited_ == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
   epoll_event event{};
   event.events = events;
   event.data.u64 = number_;
-  // If the system has no memory for it, the connection is silent, and check_liveness() ends it.
+  // If epoll lacks memory, the connection stays silent until check_liveness() ends it.
   if (epoll_ctl(epoll_->get(), change, socket_.fd.get(), &event) == 0) awaited_ = events;
 }
 
-// What has arrived already is left for close().
+// Packets that have already arrived are delivered by close().
 void DirectConnection::fail() {
   await(0);
   queue_.clear();

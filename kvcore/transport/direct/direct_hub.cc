@@ -17,7 +17,7 @@ namespace {
 
 constexpr std::chrono::milliseconds kLivenessIntervalMin{10};
 constexpr std::chrono::milliseconds kLivenessIntervalMax{500};
-// A caller that sends nothing for so long is left to gRPC, whose first bytes a Prober waits for.
+// A caller that is silent this long is passed to gRPC, since a Prober waits for gRPC's first bytes.
 constexpr std::chrono::milliseconds kCallerSilenceMax{500};
 
 }  // namespace
@@ -74,7 +74,7 @@ std::optional<Ticket> DirectHub::find_ticket(const std::string& name) {
   return found == issued_.end() ? std::nullopt : std::optional(found->second.ticket);
 }
 
-// The lock is held throughout, since the caller's answer to the acceptance leads to redeem().
+// Holds the lock throughout, because the caller's reply to the acceptance triggers redeem().
 void DirectHub::accept(Opening& opening) {
   const std::lock_guard lock(mutex_);
   const auto found = issued_.find(opening.ticket().name);
@@ -139,7 +139,7 @@ void DirectHub::run() {
       next = proceed(*next) ? std::next(next) : attempts.erase(next);
     }
     if (Clock::now() < next_check) continue;
-    // However long this process has stood still, only one pause counts against the peers.
+    // Count only `pause`, not the real time, so that peers are not blamed if this process stalls.
     check_liveness(pause);
     next_check = Clock::now() + pause;
   }
@@ -187,7 +187,7 @@ bool DirectHub::proceed(Attempt& attempt) {
   return false;
 }
 
-// Reads first: the thread that has the inbox may be held up, which is not the peers' fault.
+// Reads first, because the thread that borrowed the inbox may be blocked while the peers are fine.
 void DirectHub::check_liveness(std::chrono::milliseconds passed) {
   receive();
   std::map<std::uint64_t, std::shared_ptr<DirectConnection>> all;

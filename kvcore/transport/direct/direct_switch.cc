@@ -6,7 +6,7 @@
 namespace conclave::transport {
 namespace {
 
-// A proxy that speaks only HTTP/2 or ends TLS will never let a direct connection pass.
+// The tries are limited, since an HTTP/2 or TLS-terminating proxy never passes a direct connection.
 constexpr int kDirectTriesMax = 5;
 constexpr std::chrono::milliseconds kDirectFirstPause{500};
 

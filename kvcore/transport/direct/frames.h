@@ -23,7 +23,7 @@ inline void append_frame(std::string& bytes, std::string_view packet) {
   bytes += packet;
 }
 
-// Splits a byte stream into frames. The bytes may arrive in pieces of any size.
+// Splits a byte stream into frames. The bytes may arrive in chunks of any size.
 class FrameReader {
  public:
   struct Found {

@@ -14,7 +14,7 @@
 namespace conclave::transport {
 namespace {
 
-// Neither HTTP/2 nor TLS begins with its first byte. A proxy for HTTP refuses it at once.
+// Its first byte differs from those of HTTP/2 and TLS. An HTTP proxy refuses the preface at once.
 constexpr std::string_view kDirectPreface = "CONCLAVE DIRECT 1\r\n\r\n";
 constexpr std::string_view kDirectAccepted = "+";
 constexpr std::size_t kOpeningReadBytes = 4096;
@@ -129,7 +129,7 @@ bool Opening::read(std::size_t bytes_max) {
   return true;
 }
 
-// Sends `bytes` as they are, and then the output of TLS. A new socket has space for so few.
+// Sends `bytes` unencrypted, then any TLS output. A new socket's buffer always has space for both.
 bool Opening::write(std::string bytes) {
   if (socket_.tls != nullptr) socket_.tls->take_output(bytes);
   return bytes.empty() ||
