@@ -139,7 +139,7 @@ bool may_choose_leader(const ElectionStatus& status) {
   });
 }
 
-// A hook may tag a warning, as in "[disk_full]". The tag names it even if its text changes.
+// A hook may tag a warning, as in "[disk_full]". The tag is stable, unlike the text.
 std::string warning_name(const std::string& text) {
   for (auto open = text.find('['); open != std::string::npos; open = text.find('[', open + 1)) {
     const std::size_t end = text.find_first_not_of("abcdefghijklmnopqrstuvwxyz_", open + 1);

@@ -13,8 +13,8 @@
 namespace conclave::runner {
 namespace {
 
-// The signal that has ended the command; 0: none. A shell whose child a signal ends exits with
-// 128 + N, but programs use such statuses for their own ends, too: only the usual signals count.
+// Returns the signal that killed the command, or 0. A shell exits with 128 + N if signal N kills
+// its child. Programs also use such statuses for other purposes, so only the usual signals count.
 int fatal_signal(int wait_status) {
   if (WIFSIGNALED(wait_status)) return WTERMSIG(wait_status);
   const int signal = WEXITSTATUS(wait_status) - 128;
@@ -27,8 +27,8 @@ std::string failure_of(int wait_status) {
   return status == 0 ? "" : formatted("exit status {}", status);
 }
 
-// A command that handles the signal of a shutdown may exit with any status in mid-work, also 0. A
-// later signal counts only if it has cut off the last processes of a command that had succeeded.
+// Whether a signal stopped the work. A command that handles the signal may exit with any status,
+// even 0. A signal after a successful exit counts only if it has cut off the leftover processes.
 bool was_stopped(const CommandEnd& end) {
   const bool told = end.signal != 0;
   return told && (!end.exited_before_signal || (end.is_unfinished && end.wait_status == 0));
@@ -41,7 +41,7 @@ Outcome death_by(int signal) {
 enum class EndKind : std::uint8_t {
   own,          // the command has ended by itself
   interrupted,  // by an outage, a shutdown or a user, none of which is the run's fault
-  broken,       // it has failed, but not come to its end
+  broken,       // the command has failed without running to its end
 };
 struct ClassifiedEnd {
   EndKind kind;
@@ -159,8 +159,8 @@ RunResult result_of(const RunEnding& ending) {
 
 RunResult task_result_of(const CommandEnd& end) {
   const ClassifiedEnd found = classify({.end = end, .durable = true});
-  // A mistyped command must not use up the attempts of a whole queue. A command that dies of a
-  // signal which its worker has not got has failed, or else its task could run for ever.
+  // A mistyped command must not use up the attempts of a whole queue. But death by a signal that
+  // the worker did not receive counts as a failure, or else the task could be retried for ever.
   if (is_cut_off(end) || !end.started || was_stopped(end)) return {.frees = false};
   return {.failure = found.failure};
 }

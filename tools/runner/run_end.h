@@ -72,10 +72,10 @@ bool is_cut_off(const CommandEnd& end);
 bool came_too_late(const CommandEnd& end);
 
 // Returns the result to record. A durable permit is released only if the command exits by itself,
-// because any other ending may leave the machine in the middle of its work.
+// because any other ending may leave the host in the middle of its work.
 RunResult result_of(const RunEnding& ending);
 
-// Like result_of(), but for a task of a queue. If the result is a pause, the task is put back
+// Like result_of(), but for a task of a queue. If the result is a pause, the task is requeued
 // without using up an attempt.
 RunResult task_result_of(const CommandEnd& end);
 // Returns true if the task worker must exit, because COMMAND would fail to run for every task.

@@ -34,12 +34,12 @@ namespace {
 
 // The follow hook of a folder may have to copy a whole database.
 constexpr std::chrono::hours kFollowTimeoutOfFolder(24);
-// A short TTL is for dead machines. It must not cost a busy database its primary.
+// A short TTL is meant to detect dead hosts. It must not make a busy database fail its check.
 constexpr std::chrono::milliseconds kCheckTimeoutOfDatabase(7500);
-// How often --listen looks whether the first candidate has been promoted.
+// How often --listen checks whether the first candidate has been promoted.
 constexpr std::chrono::milliseconds kPromotionInterval(100);
 
-// The flags of `elect`, but for those that supervisor_options() reads.
+// The flags of `elect`, except for those that supervisor_options() reads.
 struct ElectFlags {
   enum class Action : std::uint8_t {
     campaign,
@@ -57,14 +57,14 @@ struct ElectFlags {
   };
   Action action = Action::campaign;
   std::string name{};                              // empty only for --list
-  bool json = false;                               // not to campaign or to listen
-  Result<PrintOptions> printing = PrintOptions();  // to campaign and to listen
-  runner::ElectionRequest request{};               // to campaign
+  bool json = false;                               // unused when campaigning or listening
+  Result<PrintOptions> printing = PrintOptions();  // used when campaigning or listening
+  runner::ElectionRequest request{};               // used only when campaigning
   bool shows_vacancies = false;
   std::string candidate{};  // the VALUE of --hand-over or --forget
   bool force = false;
-  std::optional<Instant> deadline{};  // of a hand-over, a pause or its end
-  std::int64_t fence = 0;             // of --break
+  std::optional<Instant> deadline{};  // for a hand-over, --pause, --resume or --go-alone
+  std::int64_t fence = 0;             // the argument of --break
   BreakOptions breaking{};
 };
 
@@ -75,7 +75,7 @@ struct Hooks {
   std::vector<runner::HookFile> files{};
 };
 
-// A flag overrides the files of its name.
+// A flag such as --on-leader overrides the files of the same name in the --hooks folders.
 Result<Hooks> hooks_of(const Arguments& arguments) {
   auto folders = runner::HookFolders::read(arguments.get(kHooksFlag));
   if (!folders) return folders.error();
@@ -105,7 +105,7 @@ Result<Hooks> hooks_of(const Arguments& arguments) {
   return hooks;
 }
 
-// A flag of a check that never runs would let the user believe that something is checked.
+// Refuses a check's flags if there is no check, as the user would believe the service is checked.
 Result<void> refuse_unused_check_flags(const Arguments& arguments, const Hooks& hooks) {
   if (arguments.has(kCheckFlag) || hooks.folders.first_with("check") != nullptr) return {};
   for (const Flag& flag : kCheckFlags) {
@@ -117,7 +117,7 @@ Result<void> refuse_unused_check_flags(const Arguments& arguments, const Hooks& 
   return {};
 }
 
-// Reads --max-lag and --copies, and sets what holds without them.
+// Reads --max-lag and --copies, or sets their defaults.
 Result<void> read_data_limits(const Arguments& arguments, runner::ElectionRequest& request) {
   election::CandidateConfig& candidate = request.candidate;
   const bool can_detach = !request.hooks.on_detach.empty();
@@ -126,7 +126,7 @@ Result<void> read_data_limits(const Arguments& arguments, runner::ElectionReques
     copies = arguments.get(kCopiesFlag);
     candidate.is_asynchronous = copies == 1;
   } else if (!arguments.has(kMaxLagFlag)) {
-    // These hooks serve only --copies. The folders for PostgreSQL and Redis have them.
+    // Hooks with on-detach and set-copies, as for PostgreSQL and Redis, imply --copies 2.
     const bool has_default = arguments.has(kHooksFlag) && can_detach &&
                              !request.hooks.set_copies.empty() && !request.priority_from.empty();
     candidate.heir = election::Heir{can_detach, has_default};
@@ -155,7 +155,6 @@ Result<void> read_data_limits(const Arguments& arguments, runner::ElectionReques
       "acknowledged that the next leader lacks; --copies 1 accepts lost writes");
 }
 
-// The part of elect_flags() that reads a candidate's flags.
 Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hooks hooks) {
   auto& lines = hooks.lines;
   const bool has_service = !lines.empty() || arguments.has(kHooksFlag) ||
@@ -217,8 +216,8 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
   return request;
 }
 
-// The leader's key as the store has it at a revision (0: the newest). If the key cannot be read, or
-// the format shows only key and value, makes the reply from `leader`.
+// Reads the leader's key at `revision` (0 for the newest). If the key cannot be read, or the format
+// shows only key and value, builds the response from `leader` instead.
 etcdserverpb::RangeResponse leader_reply(Client& client, const ElectFlags& flags,
                                          const Leader& leader, std::int64_t revision) {
   if (flags.printing->format != Format::simple) {
@@ -244,7 +243,7 @@ int campaign(const Arguments& arguments, const ElectFlags& flags) {
   options->guard.linger_after_failure = KillSchedule::kLinger;
   runner::ElectionRequest request = flags.request;
   if (!options->command.empty()) request.candidate.has_no_service = false;
-  // A busy service answers slowly, and a failover would not help it. A refusal counts at once.
+  // A busy service responds slowly, and a failover would not help it, so allow its check more time.
   if (!arguments.has(kCheckTimeoutFlag)) {
     request.check.timeout =
         std::max<std::chrono::milliseconds>(request.check.timeout, options->ttl / 4);
@@ -304,7 +303,7 @@ int listen_to_election(Client& client, const ElectFlags& flags) {
     const bool was_vacant = std::exchange(is_vacant, standing != Standing::leads);
     if (!change->leader || is_vacant) {
       if (!flags.shows_vacancies || was_vacant) continue;
-      // A reply without a key; as text, two empty lines in the place of key and value.
+      // Print a response without a key. As text, that is two empty lines instead of key and value.
       etcdserverpb::RangeResponse nobody;
       nobody.mutable_header()->set_revision(change->revision);
       const int status =
@@ -405,8 +404,8 @@ int let_leader_go_alone(Client& client, const ElectFlags& flags) {
                name_text(done->leader.value) + " leads\n");
 }
 
-// The election knows a candidate's value and host name. If that is not what the user has given, the
-// action is repeated for the candidate whose host has that other name or address.
+// An election knows a candidate only by its value and host name. If the user's name matches
+// neither, look it up among the hosts' other names and addresses, and repeat the action.
 template <class Action>
 auto act_on_candidate(Client& client, const ElectFlags& flags, const Action& action)
     -> decltype(action(flags.candidate)) {
@@ -432,7 +431,7 @@ int forget_candidate(Client& client, const ElectFlags& flags) {
 }
 
 int hand_over_election(Client& client, const ElectFlags& flags) {
-  // `rollout run` sets it for its COMMAND. No thread changes the environment.
+  // `rollout run` sets this variable for its COMMAND. No thread changes the environment.
   const char* drained_host =
       std::getenv("CONCLAVE_ROLLOUT_DRAIN_HOST");  // NOLINT(concurrency-mt-unsafe)
   const HandOverOptions options{
@@ -468,7 +467,7 @@ struct ElectAction {
   int (*run)(Client&, const ElectFlags&) = nullptr;
 };
 
-// Without a flag for one, the action has no function.
+// If no flag selects an action, the result has a null `run`, and `elect` campaigns.
 ElectAction elect_action_of(const Arguments& arguments) {
   using enum ElectFlags::Action;
   constexpr ElectAction kActions[] = {{listen, kElectListenFlag, listen_to_election},

@@ -43,7 +43,7 @@ Json candidate_json(const CandidateStatus& candidate) {
   if (!candidate.hook_error.empty()) out.add("hook_error", candidate.hook_error);
   if (candidate.cannot_reach_leader) out.add("leader_unreachable", true);
   if (!candidate.remembered) return out;
-  // "position" is the place in the queue.
+  // The field "position" already means the place in the queue, hence "last_position".
   if (candidate.position) out.add("last_position", *candidate.position);
   if (candidate.lag) out.add("lag", *candidate.lag);
   if (candidate.is_position_stale) out.add("position_stale", true);

@@ -15,7 +15,7 @@ namespace conclave {
 
 Result<pid_t> fork_connected(UniqueFd& connection, const char* name, std::span<char> command_line,
                              const std::function<void(UniqueFd)>& run) {
-  // Room for the longest name and the longest value that a process can be given in its environment.
+  // Large enough for the longest name and value that a process can be given in its environment.
   constexpr int kPacketMax = 512 * 1024;
   int pair[2];
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0) {
@@ -48,7 +48,7 @@ int send_packet(const UniqueFd& connection, const std::string& bytes, bool may_b
 
 std::optional<std::string> receive_packet(const UniqueFd& connection) {
   for (;;) {
-    // The length is asked for first: a packet has no upper limit, and a short read would cut it.
+    // Peek at the length first: a packet has no size limit, and a short read would truncate it.
     std::string bytes;
     ssize_t size = ::recv(connection.get(), nullptr, 0, MSG_PEEK | MSG_TRUNC | MSG_DONTWAIT);
     if (size > 0) {
@@ -57,8 +57,8 @@ std::optional<std::string> receive_packet(const UniqueFd& connection) {
     }
     if (size >= 0) return bytes;
     if (errno == EAGAIN) return std::nullopt;
-    // If the other end closes before it has read everything, the kernel reports ECONNRESET once,
-    // and after that delivers what that end has sent.
+    // If the peer closes its socket before it has read everything, the kernel reports ECONNRESET
+    // once, and then still delivers the packets that the peer has sent.
     if (errno != EINTR && errno != ECONNRESET) return std::string();
   }
 }

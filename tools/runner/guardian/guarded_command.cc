@@ -23,14 +23,14 @@ Result<GuardedCommand> GuardedCommand::prepare(std::vector<std::string> command,
   if (!options.repeated || options.own_group) adopt_orphans();
   // While SIGCHLD is ignored, the kernel discards exit statuses.
   ::signal(SIGCHLD, SIG_DFL);
-  // Children are inherited over exec, such as the `tee` of a script's log.
+  // This process may have inherited children across exec, such as the `tee` of a script's log.
   siginfo_t any{};
   const bool has_children = ::waitid(P_ALL, 0, &any, WEXITED | WNOHANG | WNOWAIT) == 0;
   std::vector<pid_t> strangers = has_children ? descendants() : std::vector<pid_t>();
   const pid_t keeper = ::getpid();
   UniqueFd ours;
   const auto guardian = fork_connected(ours, kGuardianName, command_line, [&](UniqueFd theirs) {
-    // Or else their guardians would not notice when this process is killed.
+    // Close the siblings' sockets, or their guardians would not notice if the parent is killed.
     for (GuardedCommand& sibling : siblings) sibling.connection_.reset();
     run_guardian(std::move(theirs), keeper, std::move(command), options);
   });

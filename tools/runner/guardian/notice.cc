@@ -51,7 +51,7 @@ void tell_in_passing(std::string_view line) {
   sigemptyset(&alarm);
   sigaddset(&alarm, SIGALRM);
   ::pthread_sigmask(SIG_UNBLOCK, &alarm, nullptr);
-  // It repeats, since the first signal may come before the write has begun.
+  // The timer repeats, since its first signal may come before the write has begun.
   constexpr timeval kWait{.tv_sec = 0, .tv_usec = 20'000};
   const itimerval running{.it_interval = kWait, .it_value = kWait};
   ::setitimer(ITIMER_REAL, &running, nullptr);

@@ -18,9 +18,9 @@
 namespace conclave {
 namespace {
 
-// A reader that is still there this long after a key has survived that key.
+// A pipe's reader that is still alive this long after a keypress has survived that keypress.
 constexpr std::chrono::seconds kTimeForReadersToDie{2};
-// Well below the margins of a deadline, which this process cannot enforce meanwhile.
+// How long to wait for COMMAND to stop. Keep it short, since no deadline is enforced meanwhile.
 constexpr std::chrono::milliseconds kTimeToStop{50};
 
 bool is_full(int write_end) {
@@ -28,7 +28,7 @@ bool is_full(int write_end) {
   return ::poll(&room, 1, 0) == 0;
 }
 
-// Standard error may be the pipe itself.
+// Writes to the terminal, because standard error may be the pipe that is being discarded.
 void tell_of_discarding() {
   constexpr std::string_view kLine =
       "conclave: the command is still running, and its output is discarded; Ctrl-C again closes "
@@ -40,7 +40,7 @@ void tell_of_discarding() {
 }  // namespace
 
 OutputPipes::OutputPipes(pid_t supervisor, pid_t job) : job_(job) {
-  // A guardian further out sees to the pipes that it has, too.
+  // Skip the pipes that an outer guardian also has, because that guardian handles them.
   const pid_t outer = guardian_above(supervisor);
   std::set<std::string> known;
   for (const int descriptor : descriptors_of(outer)) known.insert(file_of(outer, descriptor));
@@ -59,8 +59,8 @@ void OutputPipes::open(Pipe& pipe) {
   pipe.read_end = UniqueFd(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
 }
 
-// Only the kernel knows of a reader whose descriptors /proc hides, and it tells only while this
-// process is no reader itself. COMMAND is stopped meanwhile, or a write could cause SIGPIPE.
+// Asks the kernel whether the pipe has a reader that /proc hides. That works only while our own
+// read end is closed. COMMAND is stopped meanwhile, or one of its writes could cause SIGPIPE.
 bool OutputPipes::has_hidden_reader(Pipe& pipe, pid_t listener) {
   signal_descendants(SIGSTOP, {listener});
   const Instant deadline = BootClock::now() + kTimeToStop;
@@ -94,7 +94,7 @@ bool OutputPipes::attend(pid_t listener) {
   bool is_undecided = false;
   for (Pipe& pipe : pipes_) {
     if (!pipe.read_end.valid()) continue;
-    // The search for readers is costly, so it waits until the answer is needed.
+    // The search for readers is costly, so do it only when its result is needed.
     if (!pipe.is_discarded && (is_due || is_full(pipe.write_end))) {
       const std::optional<bool> is_read = has_reader(pipe.write_end, job_);
       pipe.is_discarded = !(is_read ? *is_read : has_hidden_reader(pipe, listener));

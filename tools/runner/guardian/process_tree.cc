@@ -50,15 +50,15 @@ std::optional<ProcessLine> read_process(const char* pid_text) {
   const char state = after_name[2];
   char* field = nullptr;
   const auto parent = static_cast<pid_t>(std::strtol(after_name + 3, &field, 10));
-  // The state is that of the main thread, which may have ended before the others. Their number is
-  // the 16th field after the parent.
+  // The state is that of the main thread, which may have exited before the other threads. The
+  // number of threads is the 16th field after the parent.
   long long threads = 0;
   for (int i = 0; i < 16; ++i) threads = std::strtoll(field, &field, 10);
   return ProcessLine{static_cast<pid_t>(std::strtol(pid_text, nullptr, 10)), parent,
                      (state == 'Z' || state == 'X') && threads <= 1, state == 'T'};
 }
 
-// The numbers in the /proc of another namespace would name other processes here.
+// Whether /proc belongs to our pid namespace. Otherwise its pids would name the wrong processes.
 bool has_own_proc() {
   char self[16];
   const ssize_t size = ::readlink("/proc/self", self, sizeof(self));
@@ -102,8 +102,8 @@ std::string first_line(pid_t pid, const char* file_name) {
   return line;
 }
 
-// ControlPersist keeps a connection open under the title "ssh: SOCKET [mux]". Another job may be
-// using it. The kernel lists the socket once, and again for each client, with a temporary ending.
+// ssh's ControlPersist keeps a connection open under the title "ssh: SOCKET [mux]". Another job may
+// be using it. The kernel lists the socket once, and again for each client, with a random suffix.
 bool is_idle_ssh_master(const std::string& title) {
   constexpr std::string_view kLead = "ssh: ";
   const std::size_t end = title.rfind(" [mux]");
@@ -117,7 +117,7 @@ bool is_idle_ssh_master(const std::string& title) {
   return count <= 1;
 }
 
-// ProxyJump carries such a connection in a second process, `ssh -W`.
+// With ProxyJump, a persistent ssh connection runs through a second process, `ssh -W`.
 bool is_ssh_jump(const std::string& words) {
   return words.find(std::string_view("\0-W\0", 4)) != std::string::npos;
 }
@@ -189,7 +189,7 @@ pid_t guardian_above(pid_t process) {
   return 0;
 }
 
-// A `conclave` that leads its group has no caller there: the others are its own pipeline.
+// If a `conclave` leads its process group, the other members are its pipeline, not its callers.
 bool has_parallel_programs(pid_t supervisor) {
   std::unordered_set<pid_t> callers;
   std::unordered_set<pid_t> jobs;

@@ -29,13 +29,13 @@ constexpr std::chrono::milliseconds kSupervisorStop{200};
 constexpr std::chrono::seconds kRepeatContinue{1};
 // The time from the job's stop to the message that COMMAND waits for the terminal.
 constexpr std::chrono::seconds kTellWaitAfter{1};
-// How often a job whose COMMAND waits is checked for having been left behind.
+// While COMMAND waits for the terminal, how often to check whether the job has lost its shell.
 constexpr std::chrono::seconds kCheckJobEvery{1};
 // How long a COMMAND that was continued is watched for processes that stop themselves.
 constexpr std::chrono::seconds kKeepRunning{2};
-// Reports of Ctrl-Z within this time count as one key.
+// Reports of Ctrl-Z within this time count as one keypress.
 constexpr std::chrono::milliseconds kSameSuspension{500};
-// A COMMAND that fails within this time after a key has been ended by that key.
+// If COMMAND fails within this time after a keypress, the keypress counts as the cause.
 constexpr std::chrono::seconds kTimeToTidy{10};
 
 bool has_file_type(int descriptor, mode_t type) {
@@ -43,17 +43,17 @@ bool has_file_type(int descriptor, mode_t type) {
   return ::fstat(descriptor, &status) == 0 && (status.st_mode & S_IFMT) == type;
 }
 
-// Whether nobody else in the job is likely to need the terminal. Such a process would be stopped
-// together with a calling script, and the shell would notice that. Without such a script, a pager
-// may just as well ask for the terminal, and then Ctrl-C spares `tee` until COMMAND has tidied up.
+// Whether no other process of the job is likely to need the terminal. Such a process would be
+// stopped together with a calling script, and the shell would notice. Without a calling script, a
+// pager can ask for the terminal when it needs it, and Ctrl-C spares `tee` while COMMAND cleans up.
 bool is_only_user(pid_t supervisor, pid_t job) {
   const bool reads_terminal = ::tcgetpgrp(STDIN_FILENO) >= 0;
   if (supervisor == job) return reads_terminal || has_file_type(STDIN_FILENO, S_IFREG);
   return reads_terminal && !has_file_type(STDOUT_FILENO, S_IFIFO);
 }
 
-// Reports signals until the connection is shut down, and also those that have come by then.
-// A byte on the connection asks it to continue its group.
+// Reports signals on the connection until it is shut down, including those that are pending then. A
+// byte received on the connection makes the listener continue its process group.
 [[noreturn]] void run_listener(int connection) {
   ::prctl(PR_SET_NAME, kListenerName);
   sigset_t heard;
@@ -93,7 +93,7 @@ SharedTerminal::SharedTerminal(pid_t supervisor, bool may_lend_at_start) : super
 
 void SharedTerminal::prepare_command() const {
   if (!exists() || command_waits_ || ::tcgetpgrp(terminal_.get()) != job_) return;
-  // bash ignores these in `$(…)`. COMMAND's reads would then fail, and nobody would hear of it.
+  // bash ignores these signals in `$(…)`. COMMAND's reads would then fail without our noticing.
   ::signal(SIGTTIN, SIG_DFL);
   ::signal(SIGTTOU, SIG_DFL);
 }
@@ -152,7 +152,7 @@ void SharedTerminal::on_signal(const signalfd_siginfo& signal) {
     last_end_ = signal;
     is_last_end_new_ = true;
   }
-  // Pending signals are read in the order of their numbers, so either of the two may come first.
+  // Pending signals are read in numerical order, so the request and the keypress come in any order.
   if (last_end_.ssi_code == SI_KERNEL ||
       (last_end_.ssi_pid != 0 && last_end_.ssi_pid == last_request_.ssi_pid)) {
     const auto key = static_cast<int>(last_end_.ssi_signo);
@@ -162,7 +162,7 @@ void SharedTerminal::on_signal(const signalfd_siginfo& signal) {
   }
 }
 
-// A command may use a key for itself: psql cancels a query, and Java prints its threads.
+// A command may handle a keypress and go on: psql cancels a query, and Java prints its threads.
 int SharedTerminal::key_that_ended(int wait_status) const {
   const int signal =
       WIFSIGNALED(wait_status) ? WTERMSIG(wait_status) : WEXITSTATUS(wait_status) - 128;
@@ -253,8 +253,8 @@ void SharedTerminal::ask_job_for_terminal(Instant now) {
 bool SharedTerminal::is_job_left_behind() const {
   const pid_t owner = ::tcgetpgrp(terminal_.get());
   if (owner < 0 || owner == job_ || owner == command_) return false;
-  // Under `ssh -t`, the job leads the session, and is orphaned from its start. It gets the terminal
-  // back if another `conclave` has only lent it out.
+  // Under `ssh -t`, the job leads the session, and is orphaned from its start. If the terminal is
+  // with the COMMAND of another `conclave`, the job will get it back.
   if (job_ == ::getsid(0) && guardian_above(owner) != 0) return false;
   return is_orphaned(job_) && ::tcgetpgrp(terminal_.get()) == owner;
 }
@@ -268,12 +268,12 @@ void SharedTerminal::leave_session() {
   if (!has_left_session_) ::setpgid(0, 0);
 }
 
-// In a container the group can be 0 or 1, which kill() would take for this group or for all.
+// In a container the group id can be 0 or 1, which kill() would take for our group or for everyone.
 void SharedTerminal::signal_job(int signal) const {
   ::kill(job_ > 1 ? -job_ : supervisor_, signal);
 }
 
-// False while the terminal belongs to somebody else. If it has been closed, nobody has to wait.
+// Gives the terminal to `group`. False if a third group has it. A closed terminal counts as given.
 bool SharedTerminal::hand_to(pid_t group) const {
   const pid_t owner = ::tcgetpgrp(terminal_.get());
   if (owner != job_ && owner != command_) return owner < 0;
@@ -289,10 +289,10 @@ void SharedTerminal::continue_command() {
   if (exists()) keep_running_until_ = BootClock::now() + kKeepRunning;
 }
 
-// A suspended command would do nothing while it keeps others from the lock.
+// Suspending is refused, because an idle command would still keep others from the lock.
 void SharedTerminal::refuse_suspension() {
   const Instant now = BootClock::now();
-  // One key may be reported both by the listener and by COMMAND's status.
+  // One keypress may be reported both by the listener and by COMMAND's status.
   if (now < std::exchange(refused_at_, now) + kSameSuspension) return;
   tell_in_passing("conclave: the command cannot be suspended, because others may depend on it");
 }

@@ -27,7 +27,7 @@ CandidacyEnd end_of(const CandidacyEnding& ending) {
   using Kind = CandidacyEnd::Kind;
   if (ending.owes_demotion) return {Kind::undemoted, {.status = 1}};
   if (ending.guardian_failed) return {Kind::plain, {.status = kGuardianKilledStatus}};
-  // A signal is the ordinary end of a candidate that stays.
+  // For a candidate with --stay, a signal is the normal way to exit.
   const int interruption = ending.stays ? 0 : ending.signal;
   if (!ending.last_term) {
     if (ending.signal == 0) return {Kind::wait_failed};
@@ -53,7 +53,7 @@ void Candidacy::on_order(const election::Order& order) {
     port_.order_hooks(order);
     return;
   }
-  // The guardian has ended the term by itself, and the candidate is about to hear of that.
+  // The guardian has already ended the term, and its report of that is on its way to the candidate.
   if (order.continues && !ending_.owes_demotion) return;
   if (!health_.on_order(order)) {
     if (follow_report_) port_.report(*follow_report_);
@@ -90,7 +90,7 @@ void Candidacy::on_report(election::Report report, const CommandEnd& command) {
   command_end_ = command;
   if (report == Report::work_ended) ending_.command_ended_itself = true;
   if (report == Report::demoted) ending_.owes_demotion = false;
-  // The guardian may have begun to demote before it heard of a pause.
+  // The guardian may have begun to demote before it received the order to pause.
   if (report == Report::out_of_time) ending_.owes_demotion = true;
   if (report != Report::demotion_failed) return;
   port_.warn("the demotion is repeated until it succeeds; not campaigning meanwhile");

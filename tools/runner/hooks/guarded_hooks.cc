@@ -29,21 +29,21 @@
 namespace conclave::runner {
 namespace {
 
-// A packet to the hook guardian has four bytes: the serial of the latest order, and an order's
-// kind, reason and `continues`. A ToGuardian follows, whose kind `start` stands for that order.
-// A packet from the guardian has a byte for the latest serial that it has read, a byte for an
-// election::Report, and a CommandEnd. Or else it has kHookEndMark in the place of the report, a
-// byte for a HookJob, and the lines of a HookReport.
+// A packet to the hook guardian begins with four bytes: the serial of the latest order, and the
+// order's kind, reason and `continues`. A ToGuardian follows; its kind `start` means "obey the
+// order". A packet from the guardian has a byte for the latest serial that it has read, a byte for
+// an election::Report, and a CommandEnd. When a hook exits, the packet instead has kHookEndMark in
+// place of the report, a byte for the HookJob, and the lines of a HookReport.
 constexpr char kHookEndMark = 0x7f;
 
-// While something runs, or the candidate is gone, the guardian looks this often for what wakes no
-// poll(): a hook's progress, a stopped guardian, the candidate's next process.
+// While a job runs or the candidate is gone, the guardian polls at this interval for changes that
+// wake no descriptor: a hook's progress, a stopped guardian, or the candidate's next process.
 constexpr int kHookWaitMsMax = 200;
 // A hook that outlasts SIGKILL for this long hangs in the kernel, as on a dead disk. It will run no
 // further instruction, so the next hook need not wait for it.
 constexpr Duration kUnkillableAfter = std::chrono::seconds(2);
 
-// CONCLAVE_REASON, in the words of the history.
+// Returns the value of CONCLAVE_REASON. The words are the same as in the election's history.
 const char* reason_word(election::StopReason reason) {
   switch (reason) {
     case election::StopReason::hand_over:
@@ -71,7 +71,7 @@ const std::string& line_of(const HookSetting& setting, HookJob job) {
                                    : setting.set_copies;
 }
 
-// Empty: it has succeeded.
+// Returns why the hook has failed, or "" if it has succeeded.
 std::string hook_failure(HookJob job, const CommandEnd& end,
                          std::optional<Duration> exceeded_limit) {
   if (!end.started) return "cannot be run";
@@ -105,8 +105,8 @@ class HookGuardian {
     sigset_t signals;
     sigfillset(&signals);
     ::pthread_sigmask(SIG_SETMASK, &signals, nullptr);
-    // The supervisor's other guardians end when its ends of their connections are closed in all
-    // processes.
+    // Close inherited descriptors. The supervisor's other guardians exit only when every copy of
+    // the supervisor's end of their connections is closed.
     for (int fd = STDERR_FILENO + 1; fd < std::max(connection_.get(), 256); ++fd) {
       if (fd != connection_.get() && ::fcntl(fd, F_GETFD) == FD_CLOEXEC) ::close(fd);
     }
@@ -114,7 +114,7 @@ class HookGuardian {
     sigaddset(&signals, SIGTERM);
     sigaddset(&signals, SIGCHLD);
     signals_ = UniqueFd(::signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK));
-    // Unlike poll(), this timer counts the time in which the machine is suspended.
+    // Unlike poll(), this timer counts the time in which the host is suspended.
     timer_ = UniqueFd(::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK));
     for (;;) {
       hear_signals();
@@ -165,7 +165,7 @@ class HookGuardian {
     if (order.kind == Kind::follow) of_leader_ = body.environment;
     if (order.kind == Kind::detach || order.kind == Kind::prepare) of_errand_ = body.environment;
     if (order.kind == Kind::set_copies) of_copies_ = body.environment;
-    // An order to guard that only moves the deadline may lack the key.
+    // Keep the first guard order's environment, as an order that extends it may lack the key.
     if (order.kind == Kind::lead || order.kind == Kind::clean_up ||
         (order.kind == Kind::guard && !machine_.is_demotion_due())) {
       of_term_ = body.environment;
@@ -226,7 +226,7 @@ class HookGuardian {
     if (job == HookJob::demote) {
       environment.emplace_back("CONCLAVE_REASON", reason_word(machine_.stop_reason()));
     }
-    // The machine keeps the deadlines of hooks.
+    // Start the hook without a deadline, because HookMachine enforces the deadlines of hooks.
     start_once(*hook, reports.named_in(std::move(environment)));
     hook_.emplace(*std::move(hook));
   }
@@ -255,14 +255,14 @@ class HookGuardian {
     }
     if (failure.empty() || report.error.empty())
       report.error = failure.empty() ? "" : "it " + failure;
-    // A hook that had to make room for another has found nothing out.
+    // If the hook was terminated so that another hook could run, its report means nothing.
     if (end.cause != EndCause::abandoned || exceeded_limit) pass_on(report);
     machine_.on_end(BootClock::now(), job_, failure.empty());
   }
 
   void pass_on(const HookReport& report) {
     std::string bytes = std::string{'\0', kHookEndMark, static_cast<char>(job_)} + report.lines();
-    // A stopped candidate reads nothing. The room that is left is for reports, which would block.
+    // A suspended candidate reads nothing. Leave the socket's buffer to reports, which would block.
     pollfd room{connection_.get(), POLLOUT, 0};
     if (bytes == passed_on_ || ::poll(&room, 1, 0) != 1) return;
     if (send_packet(connection_, bytes, /*may_block=*/false) == 0) passed_on_ = std::move(bytes);
@@ -281,7 +281,7 @@ class HookGuardian {
     if (BootClock::now() >= give_up_hook_at_)
       on_hook_end({.started = true, .cause = EndCause::abandoned});
     if (reports_ && reports_->has_new_progress()) machine_.on_progress(BootClock::now());
-    // What was left running becomes a child of this process.
+    // Reap the processes that hooks have left running, which become children of this process.
     while (::waitpid(-1, nullptr, WNOHANG) > 0) continue;
   }
 
@@ -293,7 +293,7 @@ class HookGuardian {
   }
 
   bool may_end() {
-    // A service manager signals all processes at once; the supervisor knows what to do then.
+    // A service manager signals all processes at once. A live supervisor handles that itself.
     const bool is_signalled = std::exchange(is_signalled_, false);
     if (connection_.valid()) return false;
     got_sigterm_ = got_sigterm_ || is_signalled;
@@ -328,28 +328,28 @@ class HookGuardian {
   pid_t supervisor_ = ::getppid();
   UniqueFd signals_;
   UniqueFd timer_;
-  bool is_signalled_ = false;  // by SIGTERM, since the last wait
+  bool is_signalled_ = false;  // SIGTERM has arrived since the last wait
   char serial_ = 0;
 
   GuardedHooks::Environment of_term_;
   GuardedHooks::Environment of_leader_;
-  GuardedHooks::Environment of_errand_;  // of the latest order to detach or to prepare
-  GuardedHooks::Environment of_copies_;  // of the latest order to set the copies
+  GuardedHooks::Environment of_errand_;  // for the latest order to detach or to prepare
+  GuardedHooks::Environment of_copies_;  // for the latest order to set the copies
   Instant valid_until_{};
   std::optional<GuardedCommand> hook_;
-  HookJob job_ = HookJob::promote;     // of that hook
-  std::optional<ReportFile> reports_;  // of that hook
+  HookJob job_ = HookJob::promote;     // the job that `hook_` runs
+  std::optional<ReportFile> reports_;  // the report file of `hook_`
   Instant give_up_hook_at_ = Instant::max();
   std::optional<GuardedCommand> command_;
   CommandEnd command_end_;
   std::string last_failure_;  // so that a repeated failure is logged once
-  std::string passed_on_;     // the last HookEnd
+  std::string passed_on_;     // the last HookEnd that was sent
 
-  // Once the supervisor is gone.
+  // The remaining members are used only after the supervisor is gone.
   UniqueFd listener_;
   UniqueFd next_process_;
   bool got_sigterm_ = false;
-  // An attempt has begun since SIGTERM, which may have hit the one before it, too.
+  // A hook has started since SIGTERM. The attempt before it may have been hit by that signal too.
   bool has_tried_ = false;
 };
 
@@ -405,7 +405,7 @@ std::optional<std::variant<GuardedHooks::Message, GuardedHooks::HookEnd>> Guarde
   const std::optional<std::string> packet = receive_packet(connection_);
   if (!packet) return std::nullopt;
   if (packet->empty()) {
-    // The guardians of its hooks and its command have the connection, too, so they have ended.
+    // The guardians of the hooks and the command share this connection, so they have exited too.
     connection_.reset();
     return std::nullopt;
   }

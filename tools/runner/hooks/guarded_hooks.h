@@ -30,7 +30,7 @@ struct HookSetting {
   std::vector<std::string> command{};  // the leader's COMMAND, run after promotion; may be empty
   GuardOptions guard{};                // how the guardian supervises `command`
   HookRules rules{};
-  // Identifies the candidate on this machine across restarts; see demotion_socket.h.
+  // Identifies the candidate on this host across restarts; see demotion_socket.h.
   std::string identity{};
 };
 

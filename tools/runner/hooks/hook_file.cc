@@ -17,7 +17,7 @@
 namespace conclave::runner {
 namespace {
 
-// Takes a word as the kernel does from the line "#!", for which a carriage return is no blank.
+// Takes one word as the kernel parses a "#!" line, where a carriage return is not white space.
 std::string take_word(std::string_view& text) {
   text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
   const std::string_view word = text.substr(0, text.find_first_of(" \t"));
@@ -31,7 +31,7 @@ bool is_executable_file(const std::string& path) {
          ::access(path.c_str(), X_OK) == 0;
 }
 
-// Empty: no folder of PATH has it.
+// Returns the program's full path, or "" if it is not in PATH.
 std::string found_in_path(const std::string& program) {
   const char* const set = ::secure_getenv("PATH");
   for (const std::string_view folder : split_at(
@@ -43,7 +43,7 @@ std::string found_in_path(const std::string& program) {
   return {};
 }
 
-// What the user may have meant by a program that does not exist. Empty: there is no likely guess.
+// Suggests what the user may have meant by a program that does not exist, or returns "".
 std::string advice_for_missing(const std::string& program) {
   constexpr std::string_view kShellWords =
       ". : ! { ( alias bg break case cd command continue eval exec exit export fg for getopts hash "
@@ -65,7 +65,7 @@ std::string advice_for_missing(const std::string& program) {
   return std::string("; to run a shell line, write -- ") + (is_bash ? "bash" : "sh") + " -c 'LINE'";
 }
 
-// Empty if the file cannot be read, which a binary does not need.
+// Returns "" if the file is unreadable. That is no error, since a binary need not be readable.
 std::string first_line_of(const std::string& path) {
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
   char bytes[256];
@@ -101,7 +101,7 @@ std::optional<std::string> program_of(const std::string& line) {
   std::string word = take_word(rest);
   if (word == "exec") word = take_word(rest);
   if (word.find_first_of("$`'\"\\=<>(){}[]*?~#!") != word.npos) return std::nullopt;
-  // Any other word may be one of the shell's own commands.
+  // A word without a dot or a slash may be a shell builtin.
   if (word == "." || word.find_first_of("./") == word.npos) return std::nullopt;
   return word;
 }

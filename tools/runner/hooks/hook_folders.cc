@@ -22,8 +22,8 @@ namespace fs = std::filesystem;
 constexpr std::string_view kHookNames[] = {"check",       "priority-from",    "on-leader",
                                            "on-follower", "on-demote",        "monitor",
                                            "on-detach",   "before-hand-over", "set-copies"};
-// A folder needs one of these, and is refused if one of them could not run. Under the other names,
-// a folder that is older than they are may have files for a purpose of its own.
+// A folder needs at least one of these hooks, and is refused if one of them cannot run. The other
+// names were added later, so an older folder may use them for unrelated files.
 constexpr auto kBasicHookNames = std::span(kHookNames).first<5>();
 
 Error wrong_folder(const std::string& why) {
@@ -47,7 +47,7 @@ Result<HookFolder> read_folder(const std::string& given, std::vector<std::string
     const bool is_basic = std::ranges::count(kBasicHookNames, name) != 0;
     const std::string file = root / name;
     if (fs::symlink_status(file, error).type() == fs::file_type::not_found) {
-      // The user would believe that this script runs.
+      // Refuse a name such as on-leader.sh, because the user would believe that the script runs.
       if (!is_basic || !fs::exists(file + ".sh", error)) continue;
       return wrong_folder(
           std::string(file).append(".sh would not run; rename it to ").append(name));
@@ -69,7 +69,7 @@ Result<HookFolder> read_folder(const std::string& given, std::vector<std::string
   return wrong_folder(given + " has none of the files " + joined(kBasicHookNames, ", "));
 }
 
-// The hook that somebody may have meant with that name of a file; empty: none.
+// Returns the hook of which `file` may be a misspelling, or "" if there is none.
 std::string_view hook_meant_by(const std::string& file) {
   const std::string stem(trimmed(file.substr(0, file.find('.', 1))));
   for (const std::string_view name : kHookNames) {
@@ -79,7 +79,7 @@ std::string_view hook_meant_by(const std::string& file) {
   return {};
 }
 
-// Whether an editor, a package manager or the user has put that file aside.
+// Whether `file` is a backup or a disabled copy, made by an editor, a package manager or the user.
 bool is_put_aside(const std::string& file) {
   constexpr std::string_view kSuffixes[] = {".dpkg-", ".rpm", ".ucf-",     ".orig",   ".bak",
                                             ".old",   ".swp", ".disabled", ".sample", ".example"};
@@ -88,7 +88,7 @@ bool is_put_aside(const std::string& file) {
          });
 }
 
-// The user would believe that such a file runs, and a service that nothing demotes stays promoted.
+// Refuses a misspelt hook. It would silently never run, which could leave a service promoted.
 Result<void> refuse_misspelt(const HookFolder& folder, std::vector<std::string>& warnings) {
   std::error_code error;
   for (fs::directory_iterator each(folder.given, error), end; !error && each != end;
@@ -97,13 +97,13 @@ Result<void> refuse_misspelt(const HookFolder& folder, std::vector<std::string>&
     const std::string file = each->path().filename();
     const std::string_view meant = hook_meant_by(file);
     if (meant == file || folder.has(meant) || is_put_aside(file)) continue;
-    // These two are common words, as in check.conf or a folder named checks.
+    // "check" and "monitor" are common words, as in check.conf or a folder named checks.
     const bool is_data = (meant == "check" || meant == "monitor") && !is_program(path);
     if (!meant.empty() && !is_data) {
       return wrong_folder(formatted(
           "{} would not run; rename it to {}, or move it away if it is no hook", path, meant));
     }
-    // A name such as on-leader-notify is that of a helper.
+    // A name such as on-leader-notify is taken for a helper script of that hook.
     const auto is_helper_of = [&](std::string_view hook) { return file.starts_with(hook); };
     if ((!file.starts_with("on-") && !file.starts_with("on_")) ||
         std::ranges::any_of(kHookNames, is_helper_of)) {
@@ -117,8 +117,8 @@ Result<void> refuse_misspelt(const HookFolder& folder, std::vector<std::string>&
   return {};
 }
 
-// A later folder replaces an earlier one if the two cannot be meant to work together, as with a
-// shipped folder and a changed copy of it. Empty: it does not.
+// Returns why `later` replaces `earlier`, or "" if it does not. A folder is replaced if the two
+// cannot be meant to work together, as with a shipped folder and a changed copy of it.
 std::string why_replaced(const HookFolder& earlier, const HookFolder& later) {
   if (earlier.has("priority-from") && later.has("priority-from")) {
     return "both have a file priority-from";
@@ -129,8 +129,8 @@ std::string why_replaced(const HookFolder& earlier, const HookFolder& later) {
   return earlier.name == later.name && earlier.name != "hooks" ? "both have the same name" : "";
 }
 
-// Each demotion starts when the one before it has ended, but after a second at the latest, and at
-// once if the lease is at stake. So one that fails or hangs never keeps a service promoted.
+// Each demotion starts when the previous one ends, but after a second at the latest, and at once if
+// the lease is lost or expiring. So a failing or hanging hook never keeps another service promoted.
 std::string demotion_line(const std::vector<std::string>& programs) {
   std::string line;
   for (const std::string& program : std::span(programs).first(programs.size() - 1)) {
@@ -178,7 +178,7 @@ Result<HookFolders> HookFolders::read(const std::vector<std::string>& paths) {
       const std::string doubt = why_may_misbehave(file);
       if (doubt.empty()) continue;
       const std::string text = std::string(file).append(" ").append(doubt);
-      // Such a script can exit with 0 although it has done nothing.
+      // A flawed script can exit with 0 although it has demoted nothing.
       if (hook == "on-demote") return wrong_folder(text);
       all.warnings.push_back(text);
     }
@@ -192,7 +192,7 @@ std::string HookFolders::line(std::string_view hook) const {
     if (folder.has(hook)) programs.push_back(shell_word(folder.files.find(hook)->second));
   }
   if (programs.empty()) return {};
-  // What is promoted last is the first to step back: an address leads to a database that works.
+  // Reverse the order of promotion, so that a virtual address never leads to a demoted service.
   if (hook == "on-demote" || hook == "on-follower" || hook == "on-detach") {
     std::ranges::reverse(programs);
   }

@@ -42,12 +42,12 @@ void HookMachine::on_order(Instant now, const election::Order& order) {
     case Kind::lead:
       if (order.continues && term_ != Term::leading) break;
       enter(Term::due, Urgency::patient);
-      // A lost turn is valid until the earliest Instant, from which no margin can be subtracted.
+      // A lost lease is valid until the earliest Instant; subtracting a margin would overflow.
       valid_until_ = std::max(order.valid_until, Instant{});
       break;
     case Kind::stop:
-      // A loss close to the demotion's deadline may be only the session's own expiry, so the
-      // deadline stays.
+      // If the key is lost, the demotion needs no deadline any more. But a loss close to that
+      // deadline may be just our own session's expiry, so the deadline then stays.
       if (order.reason == StopReason::lost && hook_ && now + margins_.kill < valid_until_) {
         hook_->has_deadline = false;
       }
@@ -109,7 +109,7 @@ void HookMachine::enter(Term term, Urgency urgency) {
   forget_failures();
 }
 
-// The term ends without a demotion, unless the demotion has begun.
+// Ends the term without a demotion, unless the demotion has already begun.
 void HookMachine::pause() {
   // A command must never run without a deadline.
   const bool may_pause = (term_ == Term::leading && !command_) || term_ == Term::guarded;
@@ -138,7 +138,7 @@ void HookMachine::on_end(Instant now, HookJob job, bool succeeded) {
     if (acts()) report(succeeded ? election::Report::work_ended : election::Report::out_of_time);
     if (!succeeded) begin_stop(Urgency::urgent, election::StopReason::out_of_time);
   } else {
-    // A hook that was cut short may exit with 0 all the same.
+    // A hook that we have terminated counts as failed, even if it exits with 0.
     const bool was_left_alone = hook_ && hook_->force == HookAction::Kind::start;
     hook_.reset();
     on_hook_end(now, job, succeeded && was_left_alone);
@@ -271,7 +271,7 @@ void HookMachine::wind_down(Instant now) {
   if (hook_ && hook_->job != HookJob::demote && hook_->job != HookJob::follow) {
     force(*hook_, hurries ? Kind::kill : Kind::terminate);
   }
-  // The candidate may give its key up once it knows of the failure, so the command must be gone.
+  // The candidate may release its key after this report, so wait until the command is gone.
   if (demotion_due_ && has_failed_ && !command_ && !std::exchange(told_failure_, true)) {
     report(election::Report::demotion_failed);
   }

@@ -130,7 +130,7 @@ class HookMachine {
   std::optional<Running> command_;
   bool demotion_due_ = false;
   // True from an order of the kind `guard` until the next term. Demotions are then not reported,
-  // because the candidate expects no report, and could mistake it for the answer to a later order.
+  // because the candidate expects no report, and could take it for a later order's response.
   bool demotes_silently_ = false;
   int unanswered_waits_ = 0;  // the number of `wait` orders that are not yet answered
   bool following_due_ = false;

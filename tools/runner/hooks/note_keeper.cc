@@ -5,10 +5,10 @@
 namespace conclave::runner {
 
 void NoteKeeper::on_check(const HookReport& report, bool is_healthy) {
-  // A round that fails may end before it gets to its warnings.
+  // A failing check may end before it reports its warnings, so keep the earlier warnings then.
   const bool has_passed = report.error.empty();
   if (has_passed || !report.warnings.empty()) of_check_ = report;
-  // A round that could not ask the service leaves standing what an earlier round has found.
+  // If the check could not query the service, keep the values from an earlier check.
   if (report.copies != 0) copies_ = report.copies;
   is_last_resort_ = report.is_last_resort || (is_last_resort_ && !has_passed);
   if (has_passed && checks_awaited_ > 0) --checks_awaited_;
@@ -34,7 +34,7 @@ void NoteKeeper::on_hook_end(HookJob job, const HookReport& report) {
     hook_error_ = std::string(hook_name(job)) + ": " + report.error;
     failed_job_ = job;
   } else if (job == failed_job_ || job == HookJob::promote || job == HookJob::follow) {
-    // The demotion after a failed promotion must not hide why that has failed.
+    // The demotion after a failed promotion must not clear the promotion's error.
     hook_error_.clear();
   }
 }

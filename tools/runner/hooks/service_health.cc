@@ -5,10 +5,10 @@
 namespace conclave::runner {
 namespace {
 
-// A failure that begins this soon after the follow hook may be a restart which the hook has begun.
+// A failure this soon after the follow hook may come from a restart that the hook has triggered.
 constexpr std::chrono::seconds kAftermathOfHook(10);
-// How often the hook is repeated in a row before it is blamed for such failures. If the check has
-// passed in between, the hook is less suspect.
+// How often the follow hook is rerun in a row before failed checks are blamed on the hook itself.
+// The limit is higher if the check has passed in between.
 constexpr int kRepeatsWithoutPass = 1;
 constexpr int kRepeatsWithPass = 3;
 
@@ -66,8 +66,8 @@ bool ServiceHealth::counts_crash_at_once(const CrashRule& rule) const {
 std::optional<bool> ServiceHealth::on_check(Instant now, std::uint64_t serial, bool has_passed,
                                             bool has_crashed) {
   if (!followed_at_) followed_at_ = now;
-  // A promotion may restart the service. And a run that has outlasted its role looked for the wrong
-  // thing.
+  // Ignore a failure during a promotion, which may restart the service. Also ignore it if the role
+  // has changed since the check began, because the check then expected the wrong role.
   if (!has_passed && (phase_ == Phase::promoting || serial != serial_)) return std::nullopt;
   if (!has_passed && !std::exchange(is_failing_, true)) {
     is_excused_ = count_.state() == HealthCount::State::healthy && is_caused_by_hook(now);

@@ -1,6 +1,6 @@
-// Carries messages between the candidate's machine (recipes/failover/candidate), which
-// decides who leads, and whatever serves a term: the hook guardian (tools/runner/hooks), or else
-// the supervisor.
+// Carries messages between the candidate's state machine (recipes/failover/candidate), which
+// decides who leads, and the part that runs a term: the hook guardian (tools/runner/hooks) or,
+// without hooks, the supervisor.
 
 #include "conclave/runner/policies/election.h"
 
@@ -76,8 +76,8 @@ class MainThreadCalls {
   UniqueFd event_{needed_descriptor(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))};
 };
 
-// Whoever types `conclave elect NAME VALUE` with the value of a candidate that manages a service
-// probably wants that candidate to lead. An election without hooks has no keys for this to read.
+// A user who types `conclave elect NAME VALUE` with the value of an existing candidate with hooks
+// probably wants a hand-over to it. An election without hooks has no records, and gets no hint.
 void hint_at_hand_over(Client& client, const std::string& name, const std::string& value) {
   const std::string prefix = election::Keys(name).records;
   const Result<GetResult> records = client.get(Get{.key = prefix, .range_end = prefix_end(prefix)});
@@ -94,8 +94,8 @@ void hint_at_hand_over(Client& client, const std::string& name, const std::strin
                 name_text(value), advised_command("elect", {name}, {{"--hand-over", value}}))));
 }
 
-// Makes a candidate without a hook guardian wait as a lock does. It keeps showing its place in the
-// queue. The candidate's machine waits out every fault of the store, and this class asks a
+// Makes a candidate without a hook guardian wait like `conclave lock`, and show its place in the
+// queue. The candidate's state machine retries after every store failure, so this class asks a
 // WaitMachine when the process should give up instead.
 class ElectionWait {
  public:
@@ -105,7 +105,7 @@ class ElectionWait {
         machine_(what, supervisor.options().ttl, BootClock::now(), supervisor.options().timeout),
         queue_options_(supervisor.wait_options(machine_, {}).queue_options(name_)) {}
 
-  // Another candidate is ahead of `key`.
+  // Call this when another candidate is ahead of our queue key, `key`.
   void on_waiting(const std::string& key) {
     on_store_answers();
     key_ = key;
@@ -122,7 +122,7 @@ class ElectionWait {
     const bool is_unreachable = error.code == Errc::unavailable;
     const bool is_refused_login =
         error.reason == ErrorReason::login_refused || error.reason == ErrorReason::login_required;
-    // After other errors the candidate keeps its place, and only goes without its entry.
+    // After other errors the candidate stays in the queue, and only lacks its status key.
     const bool is_out_of_queue = is_unreachable || is_refused_login ||
                                  error.code == Errc::session_lost || machine::is_store_full(error);
     if (!is_out_of_queue || was_elected_) return true;
@@ -154,7 +154,7 @@ class ElectionWait {
     return true;
   }
 
-  // Why the wait has failed, given the error with which the candidate's machine has ended.
+  // Returns why the wait has failed. `error` is the final error of the candidate's state machine.
   Error cause_of(const Error& error) const {
     if (is_nested_) return outer_hold_error("the leadership " + name_text(name_));
     return fault_ && machine::is_transient(error.code) ? *fault_ : error;
@@ -311,7 +311,7 @@ class ElectionPolicy final : CandidacyPort {
     if (!std::exchange(told_waiting_, true)) tell("waiting for " + what_);
   }
   void on_trouble(const Error& error) {
-    // These end the candidacy, and are told then.
+    // These errors end the candidacy, and are reported at the exit.
     if (error.code == Errc::timed_out || error.code == Errc::would_block) return;
     if (!wait_) return tell(printable(error.message) + "; trying again");
     if (!wait_->on_trouble(error)) quit();
@@ -322,7 +322,7 @@ class ElectionPolicy final : CandidacyPort {
     checks_.value().read_rank_now(serial);
   }
   void on_deadline_extended(Instant until) { promised_until_ = until; }
-  // Promises may outlast the session.
+  // In failsafe mode, the peers' promises can extend the term beyond the session's validity.
   Instant term_deadline() const { return std::max(turn_->valid_until(), promised_until_); }
   void on_remark(const std::string& text) {
     tell(printable(text));
@@ -356,7 +356,7 @@ class ElectionPolicy final : CandidacyPort {
     pass_on_holds(options_, {order.key}, environment);
     const HeldTurn held{
         .what = what_,
-        // Once the machine has given the term up, a late renewal must not save COMMAND.
+        // Once the state machine has ended the term, a late renewal must not save COMMAND.
         .valid_until =
             [this, last = Instant{}]() mutable {
               if (!out_of_time_.stop_requested()) last = turn_->valid_until();
@@ -398,8 +398,8 @@ class ElectionPolicy final : CandidacyPort {
           message->report == election::Report::paused)
         turn_.reset();
       if (message->report != election::Report::promoted || !options_.command.empty()) continue;
-      // This thread has renewals to pass on, so it waits neither for the store nor for a reader. A
-      // leader goes on although nobody reads its key.
+      // Print on another thread, as this one must forward renewals. The leader keeps leading even
+      // if the store is slow or nobody reads stdout.
       const auto print = [this, leader = leader_] {
         pollfd output{STDOUT_FILENO, POLLOUT, 0};
         if (::poll(&output, 1, 0) != 0) print_(supervisor_.client(), leader);
@@ -409,8 +409,9 @@ class ElectionPolicy final : CandidacyPort {
     if (hooks_->is_gone() && !candidacy_.on_guardian_killed()) exit_undemoted();
   }
 
-  // No guardian is left to demote the service. The lease stays, and so does the record of the
-  // failure, which holds the other candidates back until the next process has demoted the service.
+  // No guardian is left to demote the service. Exit without revoking the lease, and store the
+  // failed demotion, which blocks the other candidates until our next process has demoted the
+  // service.
   [[noreturn]] void exit_undemoted() {
     report(election::Report::demotion_failed);
     const Get get{.key = election::Keys(name_).records +
@@ -454,7 +455,7 @@ class ElectionPolicy final : CandidacyPort {
       return all;
     }
     Variables all = {{"CONCLAVE_ELECTION_NAME", name_}};
-    // The cluster remembers a term's fence, but not its key.
+    // The history stores a term's fence but not its key, so test the fence.
     const bool has_term = order.fence != Fence{} && order.kind != Order::Kind::detach;
     if (has_term) {
       all = fence_variables(order.key, order.fence, "CONCLAVE_ELECTION_NAME", name_);
@@ -497,7 +498,7 @@ class ElectionPolicy final : CandidacyPort {
       warn("warning: the service cannot reach its leader");
     }
   }
-  // This runs every few seconds, which is often enough for tests that run once a minute.
+  // Every few seconds is often enough for this, as monitors test their peers once a minute.
   void look_for_peers() {
     core_->post([value = request_.candidate.value,
                  pass_on = on_main_thread(&ElectionPolicy::on_peers)](const CandidateCore& core) {
@@ -550,7 +551,8 @@ class ElectionPolicy final : CandidacyPort {
     if (end.kind != Kind::wait_failed) return end.outcome;
     Error error = finished.error.value_or(Error{Errc::cancelled, "cancelled"});
     if (wait_) error = wait_->cause_of(error);
-    // The command line has been checked, so the store's "invalid argument" is no wrong usage.
+    // The command line is already validated, so the store's "invalid argument" is not a usage
+    // error.
     if (error.code == Errc::invalid_argument) error.code = Errc::refused;
     if (hooks_ && error.code == Errc::permission_denied) return error;
     return supervisor_.wait_failed(
@@ -571,14 +573,14 @@ class ElectionPolicy final : CandidacyPort {
   bool has_rank_ = true;  // the last run of --priority-from has printed a number
   Candidacy candidacy_;
   NoteKeeper note_keeper_;
-  election::ServiceNotes notes_;    // as last passed on
-  std::vector<std::string> peers_;  // as the monitors know them
+  election::ServiceNotes notes_;    // the notes last passed to `core_`
+  std::vector<std::string> peers_;  // the peers last passed to the monitors
   std::shared_ptr<MainThreadCalls> calls_ = std::make_shared<MainThreadCalls>();
   std::shared_ptr<CandidateCore> core_;
   std::shared_ptr<session::Claim> turn_;  // from the order to lead until the demotion
   Leader leader_;                         // this candidate in its latest term
-  Fence followed_;                        // of the latest order to follow
-  Instant ordered_at_{};                  // of the latest order to lead or to detach
+  Fence followed_;                        // the fence in the latest order to follow or to detach
+  Instant ordered_at_{};                  // the time of the latest order to lead or to detach
   Instant promised_until_{};
   std::optional<ElectionChecks> checks_;
   std::jthread printer_;

@@ -14,7 +14,7 @@
 namespace conclave::runner {
 namespace {
 
-// A choice waits for the position. If the monitor is busy for longer, priority-from is run.
+// While an election awaits our position, the monitor gets this long before priority-from is run.
 constexpr std::chrono::milliseconds kUrgentResponseTimeout(250);
 constexpr std::chrono::seconds kFlawsInterval(5);
 
@@ -109,7 +109,7 @@ void ElectionChecks::repeat_question(Watch& watch, const std::stop_token& stop) 
     lock.lock();
     if (stop.stop_requested()) break;
     if (gives_position) unranked_ = round;
-    // The extra questions for a position must not make --fall count faster.
+    // Extra queries for the position do not count as checks, or --fall would be reached sooner.
     if (round.asked_at >= check_at) {
       watch.unjudged = round;
       check_at = BootClock::now() + request_.check.pace.interval;
@@ -172,7 +172,7 @@ void ElectionChecks::check(Watch& watch, HookReport& report, std::uint64_t& seri
   const Result<void> passed = watch.processes.check(stop, environment, report);
   if (!passed) report.error = watch.processes.prefix + passed.error().message;
   lock.lock();
-  // An answer that has come meanwhile is older than this result.
+  // Discard a monitor's response that arrived meanwhile, because it is older than this result.
   watch.unjudged.reset();
 }
 
@@ -196,7 +196,7 @@ void ElectionChecks::repeat_ranking(ShellLine& line, bool has_monitor,
     if (!answer || !answer->position) {
       number = number_in(line.run(request_.check.timeout, round.get_token(), environment));
       if (!number && !answer) {
-        // A service without a free connection answers only the monitor, which may be done by now.
+        // At its connection limit, a service responds only to the monitor, so try that again.
         lock.lock();
         answer = await_response(lock, line_ended_at, /*is_urgent=*/true, round.get_token());
         lock.unlock();

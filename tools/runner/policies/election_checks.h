@@ -21,7 +21,7 @@ HookFlaws flaws_of(const ElectionRequest& request);
 
 // Monitors a candidate's service until this object is destroyed. The health checks, the readings of
 // the replication position and each monitor run on separate threads, so that a hang in one does not
-// delay the others. If there is a monitor, its answers set the pace, and the hooks `check` and
+// delay the others. If there is a monitor, its responses set the pace, and the hooks `check` and
 // `priority-from` run only when the monitor asks for them.
 class ElectionChecks {
  public:
@@ -49,7 +49,7 @@ class ElectionChecks {
   void check_now();
 
  private:
-  // A monitor's answer, with the serial numbers and the time at which the question was asked.
+  // A monitor's response, with the serial numbers and the time of the query.
   struct Round {
     MonitorResponse answer{};
     std::uint64_t expectation_serial = 0;
@@ -58,7 +58,7 @@ class ElectionChecks {
   };
   struct Watch {
     ServiceWatch& processes;
-    std::optional<Round> unjudged{};  // the latest unevaluated answer; guarded by mutex_
+    std::optional<Round> unjudged{};  // the latest unevaluated response; guarded by mutex_
     std::stop_source pause{};         // ends the wait for the next question; guarded by mutex_
   };
 
@@ -68,7 +68,7 @@ class ElectionChecks {
   // than `serial`, it lowers `serial` to that Expectation's serial.
   void check(Watch& watch, HookReport& report, std::uint64_t& serial, const std::stop_token& stop);
   void repeat_ranking(ShellLine& line, bool has_monitor, const std::stop_token& stop);
-  // Waits for the monitor's answer to a question that was asked after `since` and after the latest
+  // Waits for the monitor's response to a query that was sent after `since` and after the latest
   // read_rank_now(). Returns nullopt at a stop request. With `is_urgent`, it also times out.
   std::optional<MonitorResponse> await_response(std::unique_lock<std::mutex>& lock, Instant since,
                                                 bool is_urgent, const std::stop_token& stop);

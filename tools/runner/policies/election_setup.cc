@@ -15,9 +15,9 @@ namespace conclave::runner {
 namespace {
 
 constexpr std::chrono::minutes kDefaultHookTimeout(1);
-// All leaders have one id, so the registry cannot name two, not even after --break.
+// All leaders share one instance id, so the registry cannot list two, not even after --break.
 constexpr const char* kLeaderInstanceId = "leader";
-// Tells a monitor which report lines it may print, since an unknown line counts as a wrong answer.
+// Tells a monitor which report lines it may print, since an unknown line counts as an error.
 constexpr const char* kHookProtocol = "2";
 
 bool is_remembered(const ElectionRequest& request) {
@@ -115,7 +115,7 @@ Result<election::CandidateConfig> candidate_config(const SupervisorOptions& opti
   if (has_hook_guardian || !options.command.empty()) {
     config.stop_margin = margins_for(options.ttl).terminate;
   }
-  // The leader's number may be one interval older than that of the others.
+  // The leader's priority may be one check interval older than that of the other candidates.
   config.patience = std::max<Duration>(config.patience, 2 * request.check.pace.interval);
   if (!request.service) return config;
   const auto as_leader = announcement_of(*request.service, kLeaderInstanceId, config.value);
@@ -137,7 +137,7 @@ void set_deadline(election::CandidateConfig& config, SessionOptions& sessions,
       config.first_campaign.only_if_free ? options.request_timeout : *options.timeout;
   config.first_campaign.deadline = now + timeout;
   if (has_hook_guardian) return;
-  // Opening the session fails before the deadline, so that the error names the cause.
+  // Make opening the session time out before the deadline, so that the error names the cause.
   sessions.open_timeout =
       std::min(sessions.open_timeout, std::max(timeout, std::chrono::milliseconds(950)));
   config.first_campaign.deadline +=
@@ -151,7 +151,7 @@ Result<CandidateProcesses> fork_for_candidate(const SupervisorOptions& options,
   HookSetting setting = request.hooks;
   setting.command = options.command;
   setting.guard = options.guard;
-  // This COMMAND is a server and no job, so its exit must lead to a failover at once.
+  // Here COMMAND is a server, not a job, so its exit must lead to a failover at once.
   setting.guard.linger_after_success = KillSchedule::kLinger;
   const std::chrono::milliseconds timeout = request.hook_timeout.value_or(kDefaultHookTimeout);
   setting.rules = {.ttl = options.ttl,
@@ -159,7 +159,7 @@ Result<CandidateProcesses> fork_for_candidate(const SupervisorOptions& options,
                    .demotion_timeout = request.hook_timeout.value_or(options.ttl),
                    .has_command = !options.command.empty(),
                    .follow_timeout = request.follow_timeout.value_or(timeout)};
-  // First: if the guardian of a check or of --priority-from is killed, all younger ones are, too.
+  // Fork the spare first: if a check's guardian is killed, all younger guardians are killed too.
   if (!request.hooks.on_demote.empty()) {
     auto spare = GuardedHooks::prepare(setting, options.command_line);
     if (!spare) return spare.error();

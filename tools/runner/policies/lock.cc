@@ -26,7 +26,7 @@ std::string locks_text(const LockRequest& request) {
   return text;
 }
 
-// Other readers are not in a reader's way, but a writer who waits for them is.
+// A reader is not blocked by other readers, but it is blocked by a writer that waits for them.
 std::string obstacle_of_reader(Store& store, const std::string& name, const std::string& what) {
   const auto queue = Mutex::list(store, name);
   if (!queue) return {};
@@ -53,8 +53,8 @@ auto wait_for_lock(const std::string& name, const WaitOptions& waiting, Acquire 
   return wait_unless_nested(waiting.queue_options(name), describe, acquire);
 }
 
-// A key has the time at which its owner asked, which after a wait is not the start of the hold. The
-// time is only for display, so a failure is ignored.
+// A lock's key holds the time at which its owner joined the queue. After a wait, this replaces that
+// with the time of the acquisition. The time is only for display, so a failure is ignored.
 void record_start(Store& store, const LockRequest& request, const MultiLock& lock) {
   const auto value = session::lock_config(request.names, request.label, request.shared).value;
   Txn txn;
@@ -77,8 +77,8 @@ Result<Outcome> hold_and_release(Supervisor& supervisor, MultiLock& lock, const 
     const CommandEnd end = supervisor.run_command(turn);
     outcome = supervisor.outcome_of(end, turn);
     if (is_cut_off(end)) {
-      // Releasing a lost lock returns the reason for the loss. If the store only does not answer,
-      // the lock ends with its lease.
+      // Releasing a lost lock returns the reason for the loss. If the cluster is merely
+      // unreachable, the lock is left to expire with its lease.
       const Result<void> reason = turn.lost.stop_requested() ? lock.release() : Result<void>();
       if (!reason) remark(reason.error().message);
       return outcome;
@@ -109,7 +109,7 @@ Result<Outcome> hold_lock(const SupervisorOptions& options, const LockRequest& r
   const std::string what = locks_text(request);
   return supervise(options, [&](Supervisor& supervisor) -> Result<Outcome> {
     std::optional<MultiLock> lock;
-    // With one name and without --shared, a MultiMutex makes the requests of a Mutex.
+    // With one name and without --shared, a MultiMutex sends the same requests as a Mutex.
     const auto acquire = [&](Session& session, const WaitOptions& waiting) -> Result<HeldTurn> {
       MultiMutex mutex(session, request.names, {.label = request.label, .shared = request.shared});
       const auto wait = [&](const AcquireOptions& queued) { return mutex.acquire(queued); };
@@ -138,7 +138,7 @@ Result<Outcome> take_detached_lock(SupervisorOptions options, const LockRequest&
                                    const std::function<int(const DetachedLock&)>& print) {
   const std::string& name = request.names.front();
   const std::string what = locks_text(request);
-  // The session has a short TTL: a waiter that is killed must not keep its place for the lock's.
+  // Wait with a short TTL, so that a killed waiter does not stay queued for the lock's long TTL.
   const DetachOptions detach{.ttl = std::exchange(options.ttl, std::chrono::seconds(10)),
                              .label = request.label,
                              .shared = request.shared,

@@ -16,7 +16,7 @@
 namespace conclave::runner {
 namespace {
 
-// The longest wait for others, so that its end can be represented as a time.
+// Limits the wait for other hosts, so that computing its deadline cannot overflow.
 constexpr std::chrono::milliseconds kJobWaitMax = std::chrono::hours(8760);
 // How long to try to record the end of a run while the store cannot be reached. Without the record,
 // the run counts as dead.
@@ -38,7 +38,7 @@ Outcome run_and_record(Supervisor& supervisor, const std::string& name, ActiveRu
   // If the store cannot be reached, a signal ends the process after StopOnSignal::kPatience.
   supervisor.interruptible([&](const std::stop_token&) {
     Result<void> recorded = run.finish(outcome.status, kRecordRunFor);
-    // While the store is only full, the lock keeps others from repeating the run in this period.
+    // While the store is full, retry: our lock stops others from repeating this period's run.
     while (!recorded && machine::is_store_full(recorded.error()) && BootClock::now() < period_end) {
       recorded = run.finish(outcome.status, kRecordRunFor);
     }
@@ -53,14 +53,14 @@ Result<Outcome> report_skipped_start(const std::string& name, const OnceOptions&
                                      const TickAnswer& tick, bool quiet, bool tells) {
   const bool has_two_schedules =
       tick.newest && once::has_other_period(*tick.newest, job.every.count());
-  // A line with a longer period and --quiet is meant as a fallback, which may have its own command.
+  // A cron line with a longer period and --quiet is a fallback, which may have another command.
   const bool is_fallback = has_two_schedules && quiet && job.every.count() > tick.newest->every_ms;
   const bool has_attempts = tick.newest && tick.newest->attempt < job.most_attempts();
   if (tick.state == TickState::given_up && !has_attempts)
     return Error{Errc::refused, not_here_text(name, tick)};
   if (tick.state == TickState::given_up || (tick.is_other_job && !is_fallback))
     return Error{Errc::refused, other_job_text(name)};
-  // A period that is left out is worth a mail from one of the machines.
+  // A skipped period deserves a mail from cron, but only from the first host that notices it.
   if (tells || (tick.first_to_notice && !quiet)) try_to_tell(not_here_text(name, tick));
   if (has_two_schedules && !quiet) {
     remark("warning: " + name_text(name) + " " +
@@ -74,7 +74,7 @@ Result<Outcome> report_skipped_start(const std::string& name, const OnceOptions&
 
 Result<Outcome> run_job_if_due(SupervisorOptions options, const std::string& name,
                                const OnceOptions& job) {
-  // Other machines wait for a renewal before they skip the job, so a long TTL must not delay it.
+  // Other hosts wait for a renewal before they skip the job, so renew often even with a long TTL.
   options.longest_renew_interval = std::chrono::seconds(1);
   // Under cron all output is sent as a mail, so a process that only stands by prints nothing there.
   const bool tells = !options.quiet && ::isatty(STDERR_FILENO) == 1;

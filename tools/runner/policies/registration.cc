@@ -24,14 +24,14 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Limits for withdrawing the instance and then for revoking its lease. If the store does not answer
-// in time, the lease expires by itself.
+// The timeouts for withdrawing the instance and then for revoking its lease. If the store does not
+// respond in time, the lease expires by itself.
 constexpr auto kWithdrawTimeout = 1s;
 constexpr auto kRegistryCloseTimeout = 400ms;
-// Each new reason for a failing check is a write that every client of the service receives.
+// Limits how often a failing check's reason is updated, since every client receives each write.
 constexpr auto kFailureUpdateInterval = 10s;
 
-// Looks after an announced instance until its COMMAND ends or a signal comes.
+// Checks and drains a registered instance, until its COMMAND exits or a signal arrives.
 class RegistrationPolicy {
  public:
   RegistrationPolicy(Supervisor& supervisor, const RegistrationRequest& request,
@@ -78,7 +78,7 @@ class RegistrationPolicy {
  private:
   void tell(const std::string& text) const { supervisor_.tell(text); }
 
-  // On a thread of its own.
+  // Runs on its own thread.
   void repeat(const CheckRun& check, const std::stop_token& stop) {
     HealthCount count(pace_.rise, pace_.fall);
     // The user has not asked for the default check, so its first failure is reported at once.
@@ -115,7 +115,7 @@ class RegistrationPolicy {
       if (!stop.stop_requested()) is_drained_ = true;
     };
     std::jthread thread;
-    // Without a thread it drains here, and further signals have to wait.
+    // If no thread can be started, drain on this thread, and let further signals wait.
     if (!try_to_start([&] { thread = std::jthread(drain); })) drain({});
     return thread;
   }
@@ -128,7 +128,7 @@ class RegistrationPolicy {
       if (!pending_since_) pending_since_ = now;
       if (now < *pending_since_ + 2s) return;
       const auto why = registration_.wait({}, now);
-      // An outage may end in a full store, which somebody has to mend.
+      // After an outage the store may turn out to be full. Report that, as it needs an operator.
       const bool is_full = !why && why.error().reason == ErrorReason::store_full;
       // The first session gives up after 5 s, and only then says why no server answers.
       if (told_ == RegistrationState::pending && !is_full && now < *pending_since_ + 6s) return;
@@ -152,7 +152,7 @@ class RegistrationPolicy {
   CheckOptions::Pace pace_;
   bool checks_address_;
   std::chrono::milliseconds drain_time_;
-  std::atomic<bool> is_drained_ = false;  // until COMMAND has got the signal
+  std::atomic<bool> is_drained_ = false;  // true until COMMAND has been sent the signal
   RegistrationState told_ = RegistrationState::pending;
   std::optional<Instant> pending_since_;
   bool told_pending_ = false;

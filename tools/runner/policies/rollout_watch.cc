@@ -44,7 +44,7 @@ Result<Outcome> watch_rollout(const RolloutWatchOptions& options) {
   struct sigaction on_broken_pipe {};
   ::sigaction(SIGPIPE, nullptr, &on_broken_pipe);
   return supervise(options.supervisor, [&](Supervisor& supervisor) -> Result<Outcome> {
-    // A watch holds nothing, so it ends like any filter when its reader is gone.
+    // A watch holds no lock, so like any filter it may die of SIGPIPE when its reader is gone.
     ::sigaction(SIGPIPE, &on_broken_pipe, nullptr);
     std::stop_source cannot_print;
     int status = 0;

@@ -6,7 +6,7 @@
 namespace conclave::runner {
 namespace {
 
-// Lists the holds, each as the last part of its key.
+// Lists the locks and permits under which a command runs, each as the last part of its key.
 constexpr const char* kOuterHoldsVariable = "CONCLAVE_OUTER_HOLDS";
 
 std::string outer_holds() {
@@ -31,7 +31,7 @@ bool is_outer_hold(const std::string& key) {
 
 void pass_on_holds(const SupervisorOptions& options, const std::vector<std::string>& keys,
                    Variables& variables) {
-  // A process that is left running may well wait for these holds.
+  // A process that is left running outlives these locks, so it may legitimately wait for them.
   if (options.guard.leave_running) return;
   std::string holds = outer_holds();
   for (const std::string& key : keys) holds += hold_of(key);

@@ -9,8 +9,8 @@
 #include "conclave/session/own_hold.h"
 #include "conclave/session/queue.h"
 
-// The locks and permits under which this process runs. They last until it has ended, so a wait for
-// one of them would never end.
+// Whether this process runs under another conclave's locks or permits (*outer holds*). Those last
+// until this process exits, so a wait for one of them would never end.
 namespace conclave::runner {
 
 bool has_outer_holds();
@@ -21,7 +21,7 @@ bool is_outer_hold(const std::string& key);
 void pass_on_holds(const SupervisorOptions& options, const std::vector<std::string>& keys,
                    Variables& variables);
 
-// `what`: such as "the lock deploy".
+// Returns the error for waiting on an outer hold. `what` names it, such as "the lock deploy".
 Error outer_hold_error(const std::string& what);
 
 // Returns `acquire(options)`, but ends an endless wait for an outer hold with an error. `describe`

@@ -31,7 +31,7 @@ Result<std::optional<int>> poll_store(const PollOptions& options,
     if (polled) {
       has_answered = true;
       told.clear();
-      // A status reads all hosts, so that of a large fleet is read less often.
+      // Polling a large fleet is slow, because it reads all hosts. So poll less often then.
       return std::clamp<Duration>(10 * (now - began), kInterval, 10 * kInterval);
     }
     const Error& error = polled.error();

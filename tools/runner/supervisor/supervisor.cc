@@ -25,7 +25,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-// Limit for revoking a lease. If that fails, the lease expires by itself.
+// The timeout for revoking a lease. If that fails, the lease expires by itself.
 constexpr auto kCloseTimeout = std::chrono::seconds(1);
 
 // A waiter that is far back in the queue renews its lease less often. This waits for the renewal
@@ -38,7 +38,7 @@ void await_renewal(const Session& session, const std::stop_token& stop) {
 }
 
 // systemd signals a unit's processes one by one, and `timeout` signals its child and then its
-// group. Waits until such a sender is done, and takes a repetition for the same signal.
+// group. This waits until such a sender is done, and discards a repetition of the same signal.
 void await_other_addressees(const signalfd_siginfo& signal) {
   const std::string sender = name_of_process(static_cast<pid_t>(signal.ssi_pid));
   if (sender != "systemd" && sender != "timeout") return;
@@ -91,7 +91,7 @@ Result<void> Supervisor::fork_guardian(decltype(GuardOptions::before_exec) befor
 }
 
 Result<Outcome> Supervisor::run(const Policy& policy) {
-  // This may ask for a password. Signals are blocked only afterwards, so that ^C ends the question.
+  // This may prompt for a password. Signals are blocked only afterwards, so ^C aborts the prompt.
   Result<ClientOptions> connection = options_.client_options();
   if (!connection) return connection.error();
   signals_.emplace(!options_.command.empty());
@@ -136,7 +136,7 @@ Result<HeldTurn, Outcome> Supervisor::acquire(const TurnPolicy& policy) {
         if (!turn) return turn.error();
         await_renewal(session, waiting.stop);
         if (commands_.empty() || can_start_command(*turn, options_.ttl, waiting.stop)) return {};
-        // The store has stopped answering just now, and the turn was lost before it was of any use.
+        // The store has just stopped responding, and the lock was lost before COMMAND could start.
         policy.give_up();
         return Error{Errc::session_lost, "no answer from the cluster in time"};
       });
@@ -176,14 +176,14 @@ std::optional<WaitMachine::Step> Supervisor::attempt_once(WaitMachine& machine,
   Result<Session> opened = Session::open(client(), options, stop);
   if (!opened) return machine.on_no_session(BootClock::now(), opened.error());
   Session& session = session_.emplace(*std::move(opened));
-  // An outage gives our former key in the queue a whole new TTL, and we would wait behind it.
+  // Revoke our old lease: after an outage it gets a new TTL, and we would wait behind its key.
   if (lost_lease_ != 0)
     static_cast<void>(client().revoke(std::exchange(lost_lease_, 0), {.stop = stop}));
   session.core()->relax_while_waiting();
   const WaitOptions waiting = wait_options(machine, stop);
   const WaitMachine::Step step = machine.on_session(waiting.opened_at);
   tell(step.notice);
-  // The attempt notices a signal, too.
+  // The result is ignored, because the attempt below also notices a signal.
   static_cast<void>(waiting.pause(step.pause.value_or(Duration(0))));
   const Result<void> acquired = attempt(session, waiting);
   if (!acquired) return machine.on_no_turn(BootClock::now(), acquired.error());
@@ -283,7 +283,7 @@ Outcome Supervisor::outcome_of(const CommandEnd& end, const HeldTurn& turn) cons
   const std::string& program = options_.command.front();
   Report report = report_of(end, program, turn.lost.stop_requested() ? turn.what : "",
                             turn.asked_back.stop_requested() ? turn.what : "");
-  // With `#!/usr/bin/env bash`, env starts, and it is env that fails.
+  // With `#!/usr/bin/env bash`, exec succeeds, so a flawed script shows only as env's exit status.
   if (end.error_number == ENOENT || end.error_number == EACCES ||
       (report.line.empty() && report.outcome.status != 0 && report.outcome.signal == 0)) {
     const std::string flaw = flaw_of_script(program);
@@ -312,7 +312,7 @@ std::optional<int> Supervisor::next_signal() {
     const auto signal = static_cast<int>(info->ssi_signo);
     const bool runs = std::ranges::any_of(commands_, &GuardedCommand::is_running);
     if (signal == SIGUSR1 || signal == SIGUSR2) return signal;
-    // The guardian passes a new size on to the job, and must not get it back.
+    // The guardian forwards a change of the window size to the job, so do not send it back.
     if (signal == SIGWINCH && info->ssi_code != SI_KERNEL) continue;
     if (asks_for_end(signal) && (!commands_.empty() ? runs : !options_.command.empty()))
       await_other_addressees(*info);
@@ -323,10 +323,10 @@ std::optional<int> Supervisor::next_signal() {
     for (GuardedCommand& command : commands_) {
       if (!command.is_running()) continue;
       command.report_signal(signal);
-      if (asks_for_stop(signal)) break;  // One guardian is enough to refuse that.
+      if (asks_for_stop(signal)) break;  // One guardian is enough to refuse the suspension.
     }
     if (asks_for_end(signal)) return signal;
-    // While COMMAND runs, this process has a lease to renew.
+    // Never suspend while COMMAND runs, because this process has a lease to renew.
     if (asks_for_stop(signal) && !runs) stop_by(signal);
   }
   return std::nullopt;

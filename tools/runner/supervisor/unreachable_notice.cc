@@ -24,7 +24,7 @@ void UnreachableNotice::observe(const ClientEvent& event) {
   if (is_failure) start_timer();
   const std::lock_guard lock(mutex_);
   if (event.kind == ClientEvent::Kind::connected) has_connected_ = true;
-  // A server that refuses the connection says more than an address without a server.
+  // A server's reason for refusing the connection is more useful than "nothing listens there".
   if (is_failure && (failure_.empty() || client::tells_of_no_server(failure_))) {
     failure_ = event.message;
   }

@@ -17,7 +17,7 @@ constexpr Duration kFullStorePause = std::chrono::seconds(1);
 }  // namespace
 
 Duration requeue_delay(Duration ttl, Duration left) {
-  // Half of the time that is left stays for the wait itself.
+  // Leave at least half of the remaining time for the wait itself.
   return std::max(Duration(0), std::min(session::requeue_delay(ttl), left / 2));
 }
 
@@ -51,7 +51,7 @@ WaitMachine::Step WaitMachine::on_no_session(Instant now, Error error) {
   if (error.code == Errc::cancelled || !machine::is_transient(error.code)) {
     return on_refusal(now, std::move(error));
   }
-  // The deadline may have left the last request too little time for an answer.
+  // The deadline may have left the last request too little time for a response.
   if (full_ && is_over(now)) return {.error = *full_};
   full_.reset();
   error.code = Errc::unavailable;
@@ -67,7 +67,7 @@ WaitMachine::Step WaitMachine::on_no_session(Instant now, Error error) {
 
 WaitMachine::Step WaitMachine::on_no_turn(Instant now, Error error) {
   if (error.code != Errc::session_lost) return on_refusal(now, std::move(error));
-  // The turn was not held yet, so to the user the loss means that the store was unreachable.
+  // Nothing was held yet, so report the lost session as an unreachable store.
   error.code = Errc::unavailable;
   if (is_over(now)) return {.error = error};
   is_after_outage_ = has_lost_place_ = true;
@@ -78,7 +78,7 @@ WaitMachine::Step WaitMachine::on_no_turn(Instant now, Error error) {
 }
 
 WaitMachine::Step WaitMachine::on_refusal(Instant now, Error error) {
-  // The command line has been checked, so the store's "invalid argument" is no wrong usage.
+  // The command line is already validated, so the store's "invalid argument" is not a usage error.
   if (error.code == Errc::invalid_argument) error.code = Errc::refused;
   Step step{.error = error};
   if (!machine::is_store_full(error) || is_over(now)) return step;
