@@ -57,7 +57,7 @@ void Connections::note_answer(ConnectionId connection) {
   state.answered_at = executor_->now();
   state.silent_since = Instant::max();
   // A member without a Raft leader accepts connections, and serves some requests between refusals.
-  if (state.is_up && !state.refusals.is_in_flight(state.answered_at)) state.give_ups.end();
+  if (state.is_up && !state.refusals.is_ongoing(state.answered_at)) state.give_ups.end();
   if (std::exchange(state.is_up, true)) return;
   state.has_reported_failed_dial = false;
   const bool is_reconnection = std::exchange(state.was_ever_up, true);
@@ -123,7 +123,7 @@ bool Connections::give_up(Endpoints::Index endpoint, std::string_view why) {
   state.keep_until = now + std::max(kLeastConnectionLife * static_cast<int>(endpoints_->size()),
                                     bad_members_.pause(now, *random_));
   if (state.is_up) {
-    state.is_end_untold = state.give_ups.is_in_flight(now);
+    state.is_end_untold = state.give_ups.is_ongoing(now);
     state.give_ups.note_failure(now);
   }
   note_end(endpoint, why);

@@ -48,7 +48,7 @@ class Connections {
   ConnectionId current(Endpoints::Index endpoint) const;
   bool is_current(ConnectionId connection) const;
   // Whether a connection was given up within the last few seconds.
-  bool suspects_a_member() const { return bad_members_.is_in_flight(executor_->now()); }
+  bool suspects_a_member() const { return bad_members_.is_ongoing(executor_->now()); }
 
   // The next four do nothing for a connection that is not current.
   void note_answer(ConnectionId connection);

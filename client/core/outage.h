@@ -18,16 +18,16 @@ class Outage {
   explicit Outage(Duration gap) : gap_(gap) {}
 
   void note_failure(Instant now) {
-    if (!is_in_flight(now)) began_ = now;
+    if (!is_ongoing(now)) began_ = now;
     failed_at_ = now;
   }
   void end() { failed_at_.reset(); }
-  bool is_in_flight(Instant now) const { return failed_at_ && now - *failed_at_ <= gap_; }
-  Duration length(Instant now) const { return is_in_flight(now) ? now - began_ : Duration::zero(); }
+  bool is_ongoing(Instant now) const { return failed_at_ && now - *failed_at_ <= gap_; }
+  Duration length(Instant now) const { return is_ongoing(now) ? now - began_ : Duration::zero(); }
 
   // The pause before the next attempt: zero at first, then up to an eighth of the outage's length.
   Duration pause(Instant now, Random& random) const {
-    if (!is_in_flight(now)) return Duration::zero();
+    if (!is_ongoing(now)) return Duration::zero();
     const Duration most = std::min((now - began_ - kShortOutage) / 8, kLongestPause);
     return most > Duration::zero() ? Backoff(most, most).next(random) : Duration::zero();
   }
