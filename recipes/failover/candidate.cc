@@ -517,7 +517,9 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
                                    .copies = options.copies,
                                    .ttl = sessions->ttl,
                                    .fingerprint = own_fingerprint()};
-  if (options.copies != 0) config.service.follow_mode = election::FollowMode::informed;
+  if (remembers)
+    config.heir = {.can_detach = !!options.detach, .given = {{config.copies, config.max_lag}}};
+  if (options.detach) config.service.follow_mode = election::FollowMode::informed;
   if (follows) config.service.follow_mode = election::FollowMode::hook;
   if (options.service_outlives_process) {
     config.service.cleans_up = config.service.may_pause = true;

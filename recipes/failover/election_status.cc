@@ -176,9 +176,9 @@ void add_leaders_warnings(std::vector<std::string>& warnings, const election::En
         "its writes do wait for replicas, let the check report \"copies N\" too");
   }
   if (leader.copies != 0 &&
-      leader.notes.acknowledgers >= std::max<std::int64_t>(1, std::ssize(snapshot.records))) {
+      election::has_unknown_replica(leader.notes, std::ssize(snapshot.records))) {
     warnings.emplace_back(
-        "a replica without a candidate acknowledges writes, which a failover would lose; "
+        "a replica without a candidate acknowledges writes, so a crash can leave no leader; "
         "stop that replica, or start its candidate");
   }
 }

@@ -51,7 +51,8 @@ void CandidateCopies::advance(Instant now) {
   const Term* last = history_.view().last_promoted();
   const bool is_promoted =
       last != nullptr && last->id == history_.own_term() && !history_.is_demoted();
-  const bool has_too_few = commits_with_too_few(role_.notes(), copies);
+  const bool has_too_few = commits_with_too_few(role_.notes(), copies) ||
+                           has_unknown_replica(role_.notes(), std::ssize(history_.records()));
   if (is_promoted && has_too_few) facts_.has_unreplicated_writes = true;
   if (role_.state() != CandidateRole::State::leading) {
     // The service ignores an order once the term ends, and a promotion may reset its setting.

@@ -206,21 +206,27 @@ void CandidateMachine::update_from_snapshot(Moment moment) {
   if (!lacks_flag_) log_differences();
 }
 
-void CandidateMachine::inherit_limits(const Snapshot& snapshot, Heir heir) {
+void CandidateMachine::inherit_limits(const Snapshot& snapshot, const Heir& heir) {
   const Term* last = history_.view().last_promoted();
   const auto record = history_.records().find(last != nullptr ? last->candidate : "");
   const Entry* leader = record != history_.records().end() ? &record->second : nullptr;
-  const Result<const Entry*> source = source_of_limits(snapshot, leader, position_.entry(), heir);
-  lacks_flag_ = !source;
-  if (!source) return context_.end(source.error());
-  if (*source == nullptr) return;
   CandidateConfig& config = context_.config;
-  config.max_lag = (*source)->max_lag;
-  config.is_asynchronous = (*source)->settings.is_asynchronous;
-  const bool is_new = std::exchange(config.copies, (*source)->copies) != (*source)->copies;
+  Result<Limits> limits = Limits{config.copies, config.max_lag};
+  if (heir.given) {
+    limits = stricter_limits(history_.view(), leader, position_.entry(), heir);
+  } else if (const auto from = source_of_limits(snapshot, leader, position_.entry(), heir); !from) {
+    limits = from.error();
+  } else if (const Entry* source = *from) {
+    limits = Limits{source->copies, source->max_lag};
+    config.is_asynchronous = source->settings.is_asynchronous;
+  }
+  lacks_flag_ = !limits;
+  if (!limits) return context_.end(limits.error());
+  config.max_lag = limits->max_lag;
+  const bool is_new = std::exchange(config.copies, limits->copies) != limits->copies;
   position_.take_limits();
   if (is_new && config.on_copies) config.on_copies(config.copies);
-  if (is_new && config.copies == 0) {
+  if (is_new && config.copies == 0 && !heir.given) {
     context_.actions.emplace_back(
         Remark{"taking over the leader's --copies 1 or --max-lag, so a failover can lose writes; "
                "--copies 2 ends that"});

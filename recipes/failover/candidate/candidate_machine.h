@@ -69,7 +69,7 @@ class CandidateMachine {
   void advance(Moment moment);
   void check_invariants(Moment moment) const;
   void update_from_snapshot(Moment moment);
-  void inherit_limits(const Snapshot& snapshot, Heir heir);
+  void inherit_limits(const Snapshot& snapshot, const Heir& heir);
   bool leads_without_key() const {
     return failsafe_.leads_without_key() && pause_.kept_key().empty();
   }

@@ -14,6 +14,11 @@ namespace conclave::election {
 // Whether the leader's service may acknowledge a write that fewer than `copies` servers have. If
 // its hooks report no number of copies, a report of `last-resort` counts as too few.
 bool commits_with_too_few(const ServiceNotes& notes, std::int64_t copies);
+// Whether the leader has more replicas that acknowledge writes than the election has other
+// candidates. A write may then be on no candidate except the leader.
+inline bool has_unknown_replica(const ServiceNotes& notes, std::int64_t candidates) {
+  return notes.acknowledgers > 0 && notes.acknowledgers >= candidates;
+}
 // Whether the candidate may have acknowledged writes, as a leader, that too few others have.
 bool has_unreplicated_writes(const Entry& entry);
 

@@ -26,6 +26,8 @@ inline std::string differences_from(const Entry& leader, const Entry& own, bool 
   const auto number = [](bool is_set, std::int64_t value, const char* unit = "") {
     return is_set ? std::optional(" " + std::to_string(value) + unit) : std::nullopt;
   };
+  if (own.settings.is_asynchronous && own.copies != 0 && leader.copies != 0)
+    texts.emplace_back("--copies 1, which takes effect only when it leads");
   if (!only_values)
     compare("--copies", [&](const Entry& one) { return number(one.copies != 0, one.copies); });
   if (!own.settings.never_leads) {

@@ -27,6 +27,12 @@ bool may_have_writes_of(const Term& term, const Entry& entry) {
   return is_holder_of({term.candidate}, entry) && entry.position > term.chosen_at;
 }
 
+Error lack_of_hooks(const Entry& leader) {
+  return {Errc::refused, printable(leader.process.label) +
+                             " has led with --copies, which needs the hooks priority-from and "
+                             "on-detach; add them, or give that leader --copies 1 and risk writes"};
+}
+
 }  // namespace
 
 Holders::Holders(const History& history, const std::map<std::string, Entry>& records,
@@ -222,14 +228,31 @@ std::int64_t Holders::count_replacements(const Snapshot& snapshot, const Entry& 
   });
 }
 
+Result<Limits> stricter_limits(const History& history, const Entry* leader, const Entry& own,
+                               const Heir& heir) {
+  Limits limits = heir.given.value_or(Limits{});
+  if (leader == nullptr) return limits;
+  const bool has_led = leader->candidate == own.candidate;
+  const bool is_vacant = history.last_promoted()->has_ended();
+  if (has_led && !is_vacant) return limits;
+  if (leader->copies != 0 && heir.can_detach && own.settings.rank_changes) {
+    // The smaller number is the stricter one: it lets fewer servers be ahead of the next leader.
+    if (limits.copies == 0 || leader->copies < limits.copies) limits.copies = leader->copies;
+    limits.max_lag = limits.max_lag.value_or(kAnyLag);
+  } else if (leader->copies != 0 && !has_led && !own.settings.never_leads) {
+    return lack_of_hooks(*leader);
+  }
+  // The lag matters only in a failover. Until then, `status` can show that the flags differ.
+  const bool is_stricter = leader->max_lag.value_or(kAnyLag) < limits.max_lag.value_or(kAnyLag);
+  if (is_vacant && is_stricter && own.settings.rank_changes) limits.max_lag = leader->max_lag;
+  return limits;
+}
+
 Result<const Entry*> source_of_limits(const Snapshot& snapshot, const Entry* leader,
-                                      const Entry& own, Heir heir) {
+                                      const Entry& own, const Heir& heir) {
   const bool can_count = heir.can_detach && own.settings.rank_changes;
   if (leader != nullptr && leader->copies != 0 && !can_count && !own.settings.never_leads) {
-    return Error{Errc::refused,
-                 printable(leader->process.label) + " has led with --copies, which needs the " +
-                     "hooks priority-from and on-detach; add them, or accept that a failover " +
-                     "loses writes with --copies 1"};
+    return lack_of_hooks(*leader);
   }
   if (leader != nullptr && (leader->max_lag || leader->settings.is_asynchronous)) {
     return (leader->copies != 0 ? can_count : own.settings.rank_changes) ? leader : nullptr;

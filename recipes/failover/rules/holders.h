@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -76,15 +77,24 @@ class Holders {
   std::vector<const Term*> unnoticed_;
 };
 
-// Describes a candidate that was given neither --copies nor --max-lag.
+struct Limits {
+  std::int64_t copies = 0;
+  Rank max_lag{};
+};
+// Describes a candidate that takes --copies and --max-lag from the last leader.
 struct Heir {
   bool can_detach = false;
-  bool has_default = false;  // its hooks imply --copies 2
+  bool has_default = false;       // its hooks imply --copies 2
+  std::optional<Limits> given{};  // its own flags, if it has any
 };
+// Returns the limits of a candidate that has flags of its own. The last leader's limits hold where
+// they are stricter, until a candidate with other flags leads. Fails like source_of_limits().
+Result<Limits> stricter_limits(const History& history, const Entry* leader, const Entry& own,
+                               const Heir& heir);
 // Returns the candidate from which `own` inherits --copies and --max-lag, or null if there is none.
 // `leader` is the last leader's record, if any. Fails with `refused` if the user must give a flag.
 Result<const Entry*> source_of_limits(const Snapshot& snapshot, const Entry* leader,
-                                      const Entry& own, Heir heir);
+                                      const Entry& own, const Heir& heir);
 
 // Whether a candidate without --copies is ready to lead next. If the others stayed out of the queue
 // because of that flag, that candidate would be promoted, even if they have more data.

@@ -87,6 +87,58 @@ TEST(CopiesSimulation, AStaleReplicaWithoutTheFlagDoesNotOvertakeOneThatHasIt) {
   }
 }
 
+// Restarts c with other flags than the leader's --copies 2, and lets it fall behind.
+void give_other_copies(LaggingReplica& site, std::int64_t copies) {
+  Replica& c = *site.c;
+  FailoverSimulation::power_off(c);
+  c.config.copies = copies;
+  if (copies == 0) c.config.max_lag.reset();
+  c.config.heir = {.can_detach = true, .given = {{copies, c.config.max_lag}}};
+  FailoverSimulation::power_on(c);
+  site.simulation.advance(20s);
+  c.stalled_until = site.simulation.world.now() + 4s;
+  site.simulation.advance(2s);
+}
+
+TEST(CopiesSimulation, OneCandidatesFlagDoesNotOverruleTheLeaders) {
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    LaggingReplica site(seed);
+    give_other_copies(site, seed % 2 == 0 ? 0 : 3);
+    FailoverSimulation::power_off(*site.a);
+    FailoverSimulation::power_off(*site.b);
+    site.simulation.advance(30s);
+    ASSERT_FALSE(site.simulation.failed()) << site.simulation.report.violations.at(0);
+    FailoverSimulation::power_on(*site.b);
+    site.simulation.await_leader(10s);
+    EXPECT_EQ(site.simulation.leader(), site.b) << "seed " << seed;
+  }
+}
+
+TEST(CopiesSimulation, ACandidatesOwnFlagHoldsOnceItLeads) {
+  LaggingReplica site(1);
+  give_other_copies(site, 0);
+  site.simulation.advance(5s);
+  site.simulation.hand_over_to(*site.c);
+  site.simulation.advance(3s);
+  EXPECT_EQ(site.simulation.leader(), site.c);
+  EXPECT_EQ(site.simulation.snapshot().queue.at(0).entry.value().copies, 0);
+  EXPECT_FALSE(site.simulation.failed());
+}
+
+TEST(CopiesSimulation, NobodyTakesOverWhileAReplicaWithoutACandidateAcknowledges) {
+  for (const bool has_left : {false, true}) {
+    LaggingReplica site(1);
+    site.a->notes.acknowledgers = 3;
+    site.simulation.advance(5s);
+    if (has_left) site.a->notes.acknowledgers = 2;
+    site.simulation.advance(10s);
+    FailoverSimulation::power_off(*site.a);
+    site.simulation.advance(20s);
+    EXPECT_EQ(site.simulation.leader() == site.b || site.simulation.leader() == site.c, has_left);
+    EXPECT_FALSE(site.simulation.failed());
+  }
+}
+
 TEST(CopiesSimulation, AReplicaThatHasLostItsDataDoesNotCount) {
   const SeedRun run = [](std::uint64_t seed) {
     LaggingReplica site(seed);

@@ -100,16 +100,19 @@ class OnConclaved(Candidates):
 
     def test_a_candidate_without_copies_needs_force(self) -> None:
         self.site(*SET_COPIES)
-        self.stand(C, "--copies", 1)
+        self.conclave("elect", "db", C, "--stay", "--priority", 1)
+        self.finding("ignores_copies", "protects writes only if all candidates have it")
         self.assertIn(f"{C} campaigns without --copies 2", self.refusal())
         self.do("elect", "db", "--go-alone", "--force")
 
     def test_a_candidate_without_copies_does_not_overtake_one_with_more_data(self) -> None:
         self.write(C, 1000)
         leader, _ = self.site()
-        self.stand(C, "--copies", 1, "--check-interval", "200ms", "--priority-from", 'cat "$CONCLAVE_VALUE"')
+        flags = "--copies", 1, "--check-interval", "200ms", "--priority-from", 'cat "$CONCLAVE_VALUE"'
+        self.assertIn("needs the hooks priority-from and on-detach", self.ask("elect", "db", C, *flags).stderr)
+        self.stand(C, *flags, "--on-detach", "true")
         self.serves("db-replica", B, C)
-        self.finding("ignores_copies", "protects writes only if all candidates have it")
+        self.finding("flags_differ", f"{C} has --copies 1, which takes effect only when it leads")
         self.assertNotIn("no_successor", [one["kind"] for one in self.shown("status")["attention"]])
         for value in (A, B):
             self.write(value, 2000)

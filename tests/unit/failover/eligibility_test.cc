@@ -252,6 +252,47 @@ TEST(Eligibility, ACandidateWithoutFlagsInheritsOrIsRefused) {
   EXPECT_EQ(source(&a, kShippedHooks), "nobody");
 }
 
+TEST(Eligibility, TheLastLeadersLimitsHoldWhereTheyAreStricter) {
+  struct Row {
+    Limits leaders;
+    Limits given;
+    std::optional<Limits> result;  // empty if the candidate is refused
+    bool is_vacant = false;
+    bool can_detach = true;
+    const char* candidate = "d";
+  };
+  const Limits none;
+  const Limits two{2, kAnyLag};
+  const Limits three{3, kAnyLag};
+  const Row rows[] = {{two, none, two},
+                      {two, three, two},
+                      {three, two, two},
+                      {none, two, two},
+                      {two, {0, 9}, Limits{2, 9}},
+                      {{0, 5}, {0, 9}, Limits{0, 9}},
+                      {{0, 5}, {0, 9}, Limits{0, 5}, true},
+                      {{0, 9}, {0, 5}, Limits{0, 5}, true},
+                      {{0, 5}, none, Limits{0, 5}, true},
+                      {two, none, std::nullopt, false, false},
+                      {two, none, none, false, true, "a"},
+                      {two, none, two, true, true, "a"},
+                      {two, none, none, true, false, "a"}};
+  for (const Row& row : rows) {
+    SCOPED_TRACE(&row - rows);
+    History history = three_in_sync().history;
+    history.terms.back().ended_ms = row.is_vacant ? 1 : 0;
+    const Entry leader{
+        .candidate = "a", .max_lag = row.leaders.max_lag, .copies = row.leaders.copies};
+    const Entry own{.settings = {.rank_changes = true}, .candidate = row.candidate};
+    const Result<Limits> limits =
+        stricter_limits(history, &leader, own, {.can_detach = row.can_detach, .given = row.given});
+    ASSERT_EQ(static_cast<bool>(limits), row.result.has_value());
+    if (!row.result) continue;
+    EXPECT_EQ(limits->copies, row.result->copies);
+    EXPECT_EQ(limits->max_lag, row.result->max_lag);
+  }
+}
+
 TEST(Eligibility, NobodyCouldTakeOverWhileAReplicaFetchesDataThatItHasLost) {
   for (const auto hook : {Entry::FollowHook::running, Entry::FollowHook::retrying}) {
     for (const int position : {0, 999, 1000, 1001}) {

@@ -144,6 +144,8 @@ Result<void> read_data_limits(const Arguments& arguments, runner::ElectionReques
     candidate.max_lag = arguments.get(kMaxLagFlag);
     if (candidate.max_lag < 0) return usage_error("--max-lag must not be negative");
   }
+  if (!candidate.heir)
+    candidate.heir = {.can_detach = can_detach, .given = {{candidate.copies, candidate.max_lag}}};
   if (candidate.max_lag && request.priority_from.empty()) {
     return usage_error(
         std::string(arguments.has(kMaxLagFlag) ? "--max-lag" : "--copies") +
