@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <format>
 #include <iosfwd>
+#include <optional>
 #include <source_location>
 #include <string>
 #include <string_view>
@@ -50,6 +51,15 @@ std::string_view name_among(Enum value, std::index_sequence<Values...>) {
 template <class Enum>
 std::string_view enumerator_name(Enum value) {
   return printing_detail::name_among(value, std::make_index_sequence<32>());
+}
+
+// The inverse of enumerator_name().
+template <class Enum>
+std::optional<Enum> enumerator_named(std::string_view name) {
+  for (int number = 0; number < 32 && name != "unnamed"; ++number) {
+    if (enumerator_name(static_cast<Enum>(number)) == name) return static_cast<Enum>(number);
+  }
+  return std::nullopt;
 }
 
 // Returns what name_of() returns for this enum, if there is such a function.

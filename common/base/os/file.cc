@@ -36,6 +36,10 @@ Error cannot_write(const fs::path& path, int error) {
   return errno_error("cannot write " + path.string(), error);
 }
 
+fs::path folder_of(const fs::path& path) {
+  return path.has_parent_path() ? path.parent_path() : ".";
+}
+
 // Writes and syncs the bytes, then closes the file.
 Result<void> fill(int file, const fs::path& path, std::string_view bytes) {
   int error = write_all(file, bytes);
@@ -235,6 +239,27 @@ Result<void> rename_over(const fs::path& from, const fs::path& to) {
   return {};
 }
 
+Result<void> sync_directory_of(const fs::path& path) {
+  const fs::path folder = folder_of(path);
+  const UniqueFd directory(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (directory && ::fsync(directory.get()) == 0) return {};
+  return errno_error("cannot sync " + folder.string(), errno);
+}
+
+Result<void> replace_durably(const fs::path& path, std::string_view bytes, unsigned mode,
+                             fs::path fresh) {
+  if (fresh.empty()) fresh = path.string() + ".new";
+  ::unlink(fresh.c_str());  // a leftover may be a symbolic link, or belong to another user
+  const int file = ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+  if (file < 0) return cannot_write(fresh, errno);
+  ::fchmod(file, mode);  // undoes the umask; some file systems have no modes
+  Result<void> done = fill(file, fresh, bytes);
+  if (done) done = rename_over(fresh, path);
+  if (done) return sync_directory_of(path);
+  ::unlink(fresh.c_str());
+  return done;
+}
+
 Result<FilePlace> find_place(const fs::path& named) {
   struct stat there {};
   const bool exists = ::stat(named.c_str(), &there) == 0;
@@ -243,10 +268,9 @@ Result<FilePlace> find_place(const fs::path& named) {
   fs::path path = named;
   for (int i = 0; i < kLinksMax; ++i) {
     std::error_code error;
-    const fs::path folder = path.has_parent_path() ? path.parent_path() : fs::path(".");
     // A link in /proc (/dev/stdout leads to one) stands for an open file, which may have no name
     // any more.
-    if (exists && fs::canonical(folder, error).string().starts_with("/proc/")) {
+    if (exists && fs::canonical(folder_of(path), error).string().starts_with("/proc/")) {
       return FilePlace{named, true};
     }
     const fs::path next = fs::read_symlink(path, error);
@@ -267,8 +291,7 @@ Result<void> check_replaceable(const fs::path& old) {
   const int file = ::open(trial.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (file < 0) {
     const int error = errno;
-    const std::string folder = old.has_parent_path() ? old.parent_path().string() : ".";
-    return errno_error(formatted("cannot write {}: {}", old.string(), folder), error);
+    return errno_error(formatted("cannot write {}: {}", old.string(), folder_of(old).string()), error);
   }
   ::close(file);
   ::unlink(trial.c_str());

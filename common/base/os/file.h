@@ -24,6 +24,12 @@ Result<std::optional<std::string>> read_file_if_present(const std::filesystem::p
 Result<void> write_synced(const std::filesystem::path& path, std::string_view bytes);
 // Gives the file `from` the name `to`, in place of a file that has it. Errors: io, with `to`.
 Result<void> rename_over(const std::filesystem::path& from, const std::filesystem::path& to);
+// Syncs the directory that contains `path`, so that a new or removed name survives a crash.
+Result<void> sync_directory_of(const std::filesystem::path& path);
+// Writes PATH.new with exactly this mode, renames it to `path`, and syncs both file and directory.
+// Where several processes may write at once, pass a successor_path() as `fresh`. Errors: io.
+Result<void> replace_durably(const std::filesystem::path& path, std::string_view bytes,
+                             unsigned mode, std::filesystem::path fresh = {});
 
 // The file to which a path given by a user leads.
 struct FilePlace {

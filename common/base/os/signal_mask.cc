@@ -23,6 +23,13 @@ std::uint64_t signals_pending_for_this_thread() {
 
 }  // namespace
 
+sigset_t signal_set(std::initializer_list<int> numbers) {
+  sigset_t signals;
+  sigemptyset(&signals);
+  for (const int number : numbers) sigaddset(&signals, number);
+  return signals;
+}
+
 sigset_t blockable_signals() {
   sigset_t signals;
   sigfillset(&signals);
@@ -52,9 +59,7 @@ void forward_raised_signals() {
   int number = 1;
   for (std::uint64_t bits = signals_pending_for_this_thread(); bits != 0; bits >>= 1, ++number) {
     if ((bits & 1) == 0) continue;
-    sigset_t one;
-    sigemptyset(&one);
-    sigaddset(&one, number);
+    const sigset_t one = signal_set({number});
     const timespec at_once{};
     const bool is_taken = ::sigtimedwait(&one, nullptr, &at_once) == number;
     // Drop SIGPIPE, because the write that caused it has already returned an error.

@@ -1,12 +1,14 @@
 #pragma once
 
 #include <csignal>
+#include <initializer_list>
 #include <utility>
 
 // A program chooses which of its threads get a signal, but cannot control the library's threads. So
 // the library's threads block all signals.
 namespace conclave {
 
+sigset_t signal_set(std::initializer_list<int> numbers);
 // All signals except faults such as SIGSEGV. If those were blocked, the kernel would end the
 // process instead of calling the handler.
 sigset_t blockable_signals();

@@ -44,7 +44,7 @@ Result<std::string> with_own_host(const std::string& address,
                   address + ", or give the members' own addresses in --endpoints"};
   std::vector<SocketAddress> targets;
   for (const std::string& endpoint : endpoints) {
-    const Result<Url> url = parse_url(endpoint.contains("://") ? endpoint : "http://" + endpoint);
+    const Result<Url> url = parse_host_port_or_url(endpoint);
     if (!url) continue;
     const Result<std::vector<SocketAddress>> found = resolve_host(url->host, url->port);
     if (found) targets.append_range(*found);

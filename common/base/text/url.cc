@@ -78,6 +78,10 @@ Result<Url> parse_url(std::string_view text) {
   return url;
 }
 
+Result<Url> parse_host_port_or_url(std::string_view text) {
+  return text.contains("://") ? parse_url(text) : parse_url("http://" + std::string(text));
+}
+
 Result<Url> parse_client_url(std::string_view text) {
   text = trimmed(text);
   const std::string scheme = scheme_of(text);

@@ -28,6 +28,8 @@ struct Url {
 // Parses a member's URL. Like etcd, accepts blanks around it and capital letters in the scheme.
 // Errors: Errc::invalid_argument; the message says what is wrong but not where the text came from.
 Result<Url> parse_url(std::string_view text);
+// The same, but also takes HOST:PORT, which stands for http://HOST:PORT.
+Result<Url> parse_host_port_or_url(std::string_view text);
 // Parses a URL that clients are served on, which may also be a local socket.
 Result<Url> parse_client_url(std::string_view text);
 

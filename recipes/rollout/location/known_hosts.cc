@@ -143,7 +143,7 @@ class HostGrouping {
 }  // namespace
 
 std::string host_in_address(const std::string& address) {
-  const Result<Url> url = parse_url(address.contains("://") ? address : "http://" + address);
+  const Result<Url> url = parse_host_port_or_url(address);
   return url || is_bindable_host(address) ? canonical_host(url ? url->host : address) : "";
 }
 
