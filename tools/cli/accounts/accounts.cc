@@ -428,8 +428,6 @@ constexpr Verb kRows[] = {
 
 }  // namespace
 
-std::span<const Verb> account_verbs() {
-  return kRows;
-}
+extern constexpr VerbTable kAccountTable = kRows;
 
 }  // namespace conclave::cli

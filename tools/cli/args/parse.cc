@@ -174,24 +174,10 @@ std::vector<std::string_view> items_to_check(const Flag& flag, std::string_view 
                                                 : items_of(text, separator);
 }
 
-// Our systemd units preset these flags, and the user may override them by repeating them.
-bool is_preset_by_unit(const Verb* verb, const Flag& flag) {
-  constexpr std::array<std::string_view, 4> kOfWorker{"kill-after", "exit-after-failures",
-                                                      "keep-errors", "finish-on-stop"};
-  return flag.name == "copy" || (verb != nullptr && verb->name == "tasks work" &&
-                                 std::ranges::count(kOfWorker, flag.name) > 0);
-}
-
 // Whether `flag` has an effect with `action`. Actions such as --list ignore the flags for queueing.
 bool goes_with_action(const Flag& flag, const Flag& action) {
-  const auto is_among = [](std::string_view name, std::string_view list) {
-    return std::ranges::count(split_at(list, ' '), name) > 0;
-  };
-  if (flag == kTimeoutFlag)
-    return is_among(action.name, "break release hand-over step-down go-alone pause resume");
-  return (flag.acts_on_existing && !flag.runs_command) ||
-         is_among(flag.name,
-                  "quiet force reason vacancies database limit zone-limit fleet failure-budget");
+  if (flag == kTimeoutFlag) return action.waits;
+  return flag.goes_with_actions || (flag.acts_on_existing && !flag.runs_command);
 }
 
 }  // namespace
@@ -229,8 +215,7 @@ class Parser {
       if (auto checked = check_combinations(); !checked) return checked.error();
     }
     if (auto chosen = choose_password(); !chosen) return chosen.error();
-    const bool checks_format = arguments_.verb != nullptr && arguments_.verb->checks_format;
-    if (!write_out_pointer_.empty() && !checks_format) return wrong("-w names no format");
+    if (!write_out_pointer_.empty()) return wrong("-w names no format");
     return std::move(arguments_);
   }
 
@@ -515,7 +500,7 @@ class Parser {
       return {};
     }
     if (value.given && value.text != text) {
-      if (!is_preset_by_unit(arguments_.verb, flag)) return given_twice(origin);
+      if (!flag.is_preset_by_unit) return given_twice(origin);
       warn(origin + " is given more than once; only its last value counts");
     }
     value = {.text = text, .given = true, .origin = origin, .raw_text = given};
@@ -639,10 +624,8 @@ class Parser {
 
   Result<void> read_environment() {
     std::vector<Flag> flags(global_flags().begin(), global_flags().end());
-    // Only one verb-specific flag has a variable: --trust-network, which conclaved reads too.
     if (arguments_.verb != nullptr) {
-      std::ranges::copy_if(arguments_.verb->flags, std::back_inserter(flags),
-                           [](const Flag& flag) { return flag.name == "trust-network"; });
+      std::ranges::copy_if(arguments_.verb->flags, std::back_inserter(flags), &Flag::has_variable);
     }
     for (const Flag& flag : flags) {
       if (arguments_.has(flag)) continue;

@@ -98,6 +98,10 @@ struct FlagDetails {
   std::string_view excludes{};
   std::string_view needs{};  // flags that must be given together with it, separated by blanks
   const summary::Recipe* recipe = nullptr;  // the recipe whose names shell completion offers
+  bool waits = false;  // of an action, such as --break: --timeout limits how long it waits
+  bool goes_with_actions = false;  // other flags are refused with an action, which ignores them
+  bool is_preset_by_unit = false;  // a systemd unit gives it, so the user may repeat it to override
+  bool has_variable = false;       // can be given as CONCLAVE_<NAME>, as the global flags can
 };
 
 // A row of a verb's table: {kTimeoutFlag, {.help = "…"}}.
@@ -115,7 +119,6 @@ struct Verb {
   std::array<ValueKind, 4> operand_kinds{};  // one per operand; the default is `text`
   bool takes_command = false;       // the words after "--", or after the operands, are a command
   bool holds_turn = false;          // waits for a lock or the like; has more exit statuses
-  bool checks_format = false;       // the verb itself validates --write-out
   std::string_view extra_format{};  // a value of --write-out that only this verb takes
   std::string_view summary{};
   std::string_view details{};  // further lines of its help, may be empty
@@ -127,6 +130,8 @@ struct Verb {
   int (*run)(const Arguments& arguments) = nullptr;  // returns the exit status
   std::string_view job{};                            // its heading in --help; set by all_verbs()
 };
+
+using VerbTable = std::span<const Verb>;
 
 // Flags of every verb. Each can also be given as CONCLAVE_<NAME> in the environment.
 std::span<const Flag> global_flags();

@@ -149,8 +149,6 @@ constexpr Verb kCatalogRows[] = {
 
 }  // namespace
 
-std::span<const Verb> catalog_verbs() {
-  return kCatalogRows;
-}
+extern constexpr VerbTable kCatalogTable = kCatalogRows;
 
 }  // namespace conclave::cli

@@ -120,8 +120,6 @@ constexpr Verb kDnsVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> dns_verbs() {
-  return kDnsVerbs;
-}
+extern constexpr VerbTable kDnsTable = kDnsVerbs;
 
 }  // namespace conclave::cli

@@ -75,8 +75,6 @@ constexpr Verb kFleetLockRows[] = {
 
 }  // namespace
 
-std::span<const Verb> fleetlock_verbs() {
-  return kFleetLockRows;
-}
+extern constexpr VerbTable kFleetlockTable = kFleetLockRows;
 
 }  // namespace conclave::cli

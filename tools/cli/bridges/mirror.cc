@@ -157,8 +157,6 @@ constexpr Verb kMirrorVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> mirror_verbs() {
-  return kMirrorVerbs;
-}
+extern constexpr VerbTable kMirrorTable = kMirrorVerbs;
 
 }  // namespace conclave::cli

@@ -83,8 +83,6 @@ constexpr Verb kPipeRows[] = {
 
 }  // namespace
 
-std::span<const Verb> pipe_verbs() {
-  return kPipeRows;
-}
+extern constexpr VerbTable kPipeTable = kPipeRows;
 
 }  // namespace conclave::cli

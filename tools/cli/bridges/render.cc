@@ -112,7 +112,7 @@ constexpr Flag kRenderFlags[] = {
      {.help = "print TEMPLATE and exit, so that you can base your own on it",
       .acts_on_existing = true,
       .excludes = "FILE"}},
-    {kQuietFlag, {.letter = 'q', .help = "print nothing but errors"}},
+    {kQuietFlag, {.letter = 'q', .help = "print nothing but errors", .goes_with_actions = true}},
 };
 
 constexpr std::string_view kRenderDetails =

@@ -157,8 +157,6 @@ constexpr Verb kXdsRows[] = {
 
 }  // namespace
 
-std::span<const Verb> xds_verbs() {
-  return kXdsRows;
-}
+extern constexpr VerbTable kXdsTable = kXdsRows;
 
 }  // namespace conclave::cli

@@ -58,8 +58,6 @@ constexpr Verb kAlarmVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> alarm_verbs() {
-  return kAlarmVerbs;
-}
+extern constexpr VerbTable kAlarmTable = kAlarmVerbs;
 
 }  // namespace conclave::cli

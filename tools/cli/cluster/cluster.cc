@@ -214,12 +214,7 @@ constexpr Verb kVersionVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> endpoint_verbs() {
-  return kEndpointVerbs;
-}
-
-std::span<const Verb> version_verbs() {
-  return kVersionVerbs;
-}
+extern constexpr VerbTable kEndpointTable = kEndpointVerbs;
+extern constexpr VerbTable kVersionTable = kVersionVerbs;
 
 }  // namespace conclave::cli

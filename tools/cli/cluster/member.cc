@@ -238,8 +238,6 @@ constexpr Verb kMemberVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> member_verbs() {
-  return kMemberVerbs;
-}
+extern constexpr VerbTable kMemberTable = kMemberVerbs;
 
 }  // namespace conclave::cli

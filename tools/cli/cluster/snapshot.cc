@@ -170,8 +170,6 @@ constexpr Verb kSnapshotSaveVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> snapshot_save_verbs() {
-  return kSnapshotSaveVerbs;
-}
+extern constexpr VerbTable kSnapshotSaveTable = kSnapshotSaveVerbs;
 
 }  // namespace conclave::cli

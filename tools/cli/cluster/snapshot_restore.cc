@@ -367,8 +367,6 @@ constexpr Verb kSnapshotFileVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> snapshot_file_verbs() {
-  return kSnapshotFileVerbs;
-}
+extern constexpr VerbTable kSnapshotFileTable = kSnapshotFileVerbs;
 
 }  // namespace conclave::cli

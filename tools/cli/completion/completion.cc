@@ -343,8 +343,6 @@ constexpr Verb kCompletionRows[] = {
 
 }  // namespace
 
-std::span<const Verb> completion_verbs() {
-  return kCompletionRows;
-}
+extern constexpr VerbTable kCompletionTable = kCompletionRows;
 
 }  // namespace conclave::cli

@@ -149,7 +149,8 @@ constexpr Flag kConsoleFlags[] = {
      {.help = "let visitors look, but not change anything", .excludes = "allow-actions"}},
     {kTrustNetworkFlag,
      {.help = "let other machines log in without TLS, or look if the cluster has no login; also "
-              "CONCLAVE_TRUST_NETWORK=true"}},
+              "CONCLAVE_TRUST_NETWORK=true",
+      .has_variable = true}},
     {kAllowActionsFlag,
      {.help = "let visitors act without a login, even if --listen is not a loopback address"}},
     {kOriginFlag,
@@ -202,8 +203,6 @@ constexpr Verb kConsoleRows[] = {
 
 }  // namespace
 
-std::span<const Verb> console_verbs() {
-  return kConsoleRows;
-}
+extern constexpr VerbTable kConsoleTable = kConsoleRows;
 
 }  // namespace conclave::cli

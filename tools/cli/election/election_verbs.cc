@@ -18,7 +18,8 @@ constexpr std::string_view kOtherActions =
 constexpr Flag kElectFlags[] = {
     {kDatabaseFlag,
      {.help = "postgresql or redis: use the recommended flags and the shipped hooks; they are "
-              "listed above"}},
+              "listed above",
+      .goes_with_actions = true}},
     kTtlRow,
     {kTimeoutFlag,
      {.help = "how long to wait for the leadership, a switchover, a pause or a break; with 0, "
@@ -110,7 +111,10 @@ constexpr Flag kElectFlags[] = {
       .help = "keep running, and print each new leader",
       .acts_on_existing = true,
       .excludes = "VALUE check"}},
-    {kVacanciesFlag, {.help = "with --listen: also print when nobody leads", .needs = "listen"}},
+    {kVacanciesFlag,
+     {.help = "with --listen: also print when nobody leads",
+      .needs = "listen",
+      .goes_with_actions = true}},
     {kListFlag,
      {.help = "show the candidates; without NAME, those of all elections",
       .acts_on_existing = true,
@@ -124,36 +128,43 @@ constexpr Flag kElectFlags[] = {
      {.help = "switchover: demote the leader, and promote the candidate with this VALUE, or on "
               "the host with this name or address; if several fit, write VALUE@HOST",
       .acts_on_existing = true,
-      .excludes = "VALUE COMMAND check leader listen list break step-down pause resume forget"}},
+      .excludes = "VALUE COMMAND check leader listen list break step-down pause resume forget",
+      .waits = true}},
     {kStepDownFlag,
      {.help = "hand over to the best other candidate",
       .acts_on_existing = true,
-      .excludes = "VALUE COMMAND check leader listen list break pause resume forget"}},
+      .excludes = "VALUE COMMAND check leader listen list break pause resume forget",
+      .waits = true}},
     {kGoAloneFlag,
      {.help = "let a leader with --copies accept writes without a replica, until one has caught "
               "up; a replica that may lack those writes is not promoted",
       .acts_on_existing = true,
       .excludes = "VALUE COMMAND check leader listen list break hand-over step-down pause resume "
-                  "history forget"}},
+                  "history forget",
+      .waits = true}},
     {kPauseFlag,
      {.help = "for maintenance: keep the leader, and run no hooks until --resume",
       .acts_on_existing = true,
-      .excludes = "VALUE COMMAND check leader listen list break resume forget"}},
+      .excludes = "VALUE COMMAND check leader listen list break resume forget",
+      .waits = true}},
     {kElectResumeFlag,
      {.help = "end the pause; the leader runs --on-leader again",
       .acts_on_existing = true,
-      .excludes = "VALUE COMMAND check leader listen list break forget"}},
+      .excludes = "VALUE COMMAND check leader listen list break forget",
+      .waits = true}},
     {kElectForceFlag,
      {.help = "accept a loss of data; with --hand-over or --step-down: ignore --max-lag, --copies "
               "and a failed demotion; with --resume: resume even if conclave is not running on the "
               "leader, or the candidate with the data cannot lead; with --forget: ignore --copies "
               "and a failed demotion; with --go-alone: accept candidates without --copies; "
-              "with --break: do not wait for the leader's demotion"}},
+              "with --break: do not wait for the leader's demotion",
+      .goes_with_actions = true}},
     {kElectForgetFlag,
      {.help = "stop waiting for the candidate with this VALUE or host, which is gone for good",
       .acts_on_existing = true,
       .excludes = "VALUE COMMAND check leader listen list break"}},
-    {kBreakFlag, {.help = kBreakRow.help, .acts_on_existing = true, .excludes = "VALUE check"}},
+    {kBreakFlag,
+     {.help = kBreakRow.help, .acts_on_existing = true, .excludes = "VALUE check", .waits = true}},
 };
 constexpr auto kElectAndCheckFlags = [] {
   auto flags = concatenated(kElectFlags, kCheckFlags);
@@ -226,8 +237,6 @@ constexpr Verb kElectionRows[] = {
 
 }  // namespace
 
-std::span<const Verb> election_verbs() {
-  return kElectionRows;
-}
+extern constexpr VerbTable kElectionTable = kElectionRows;
 
 }  // namespace conclave::cli

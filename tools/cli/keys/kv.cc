@@ -100,8 +100,6 @@ std::span<const Verb> kv_and_txn_verbs() {
   return verbs;
 }
 
-std::span<const Verb> compaction_verbs() {
-  return kCompactionVerbs;
-}
+extern constexpr VerbTable kCompactionTable = kCompactionVerbs;
 
 }  // namespace conclave::cli

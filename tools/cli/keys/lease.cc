@@ -120,8 +120,6 @@ constexpr Verb kLeaseVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> lease_verbs() {
-  return kLeaseVerbs;
-}
+extern constexpr VerbTable kLeaseTable = kLeaseVerbs;
 
 }  // namespace conclave::cli

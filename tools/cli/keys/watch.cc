@@ -171,8 +171,6 @@ constexpr Verb kWatchVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> watch_verbs() {
-  return kWatchVerbs;
-}
+extern constexpr VerbTable kWatchTable = kWatchVerbs;
 
 }  // namespace conclave::cli

@@ -223,7 +223,8 @@ constexpr Flag kLockFlags[] = {
     {kBreakForceFlag,
      {.help = "break the lock at once, although its holder may still run",
       .excludes = "timeout",
-      .needs = "break"}},
+      .needs = "break",
+      .goes_with_actions = true}},
 };
 
 constexpr std::string_view kLockDetails =
@@ -285,8 +286,6 @@ constexpr Verb kLockVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> lock_verbs() {
-  return kLockVerbs;
-}
+extern constexpr VerbTable kLockTable = kLockVerbs;
 
 }  // namespace conclave::cli

@@ -108,7 +108,8 @@ constexpr Flag kOnceFlags[] = {
     kKillAfterRow,
     {kQuietFlag,
      {.letter = 'q',
-      .help = "print no messages about waiting, or about why COMMAND does not run here"}},
+      .help = "print no messages about waiting, or about why COMMAND does not run here",
+      .goes_with_actions = true}},
     {kLabelFlag,
      {.help = "the text that --list shows for this run (default: COMMAND's name); commands with "
               "the same label count as one job"}},
@@ -181,8 +182,6 @@ constexpr Verb kOnceVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> once_verbs() {
-  return kOnceVerbs;
-}
+extern constexpr VerbTable kOnceTable = kOnceVerbs;
 
 }  // namespace conclave::cli

@@ -129,7 +129,6 @@ constexpr Verb kDiscoverVerbs[] = {
     {.name = "discover",
      .operands = "SERVICE",
      .operand_kinds = {ValueKind::key_part},
-     .checks_format = true,
      .extra_format = "addr",
      .summary = "print the instances of a service",
      .details = kDiscoverDetails,
@@ -148,8 +147,6 @@ constexpr Verb kDiscoverVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> discover_verbs() {
-  return kDiscoverVerbs;
-}
+extern constexpr VerbTable kDiscoverTable = kDiscoverVerbs;
 
 }  // namespace conclave::cli

@@ -148,8 +148,6 @@ constexpr Verb kOverrideVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> override_verbs() {
-  return kOverrideVerbs;
-}
+extern constexpr VerbTable kOverrideTable = kOverrideVerbs;
 
 }  // namespace conclave::cli

@@ -144,8 +144,6 @@ constexpr Verb kRegisterVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> register_verbs() {
-  return kRegisterVerbs;
-}
+extern constexpr VerbTable kRegisterTable = kRegisterVerbs;
 
 }  // namespace conclave::cli

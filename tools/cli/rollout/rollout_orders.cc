@@ -374,12 +374,7 @@ constexpr Verb kRolloutOrderVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> rollout_start_verbs() {
-  return {&kRolloutStartVerb, 1};
-}
-
-std::span<const Verb> rollout_order_verbs() {
-  return kRolloutOrderVerbs;
-}
+extern constexpr VerbTable kRolloutStartTable{&kRolloutStartVerb, 1};
+extern constexpr VerbTable kRolloutOrderTable = kRolloutOrderVerbs;
 
 }  // namespace conclave::cli

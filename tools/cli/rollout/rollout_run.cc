@@ -247,8 +247,6 @@ constexpr Verb kRolloutRunVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> rollout_run_verbs() {
-  return kRolloutRunVerbs;
-}
+extern constexpr VerbTable kRolloutRunTable = kRolloutRunVerbs;
 
 }  // namespace conclave::cli

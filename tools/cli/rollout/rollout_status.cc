@@ -290,8 +290,6 @@ constexpr Verb kRolloutStatusVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> rollout_status_verbs() {
-  return kRolloutStatusVerbs;
-}
+extern constexpr VerbTable kRolloutStatusTable = kRolloutStatusVerbs;
 
 }  // namespace conclave::cli

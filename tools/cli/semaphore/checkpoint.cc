@@ -170,8 +170,6 @@ constexpr Verb kCheckpointVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> checkpoint_verbs() {
-  return kCheckpointVerbs;
-}
+extern constexpr VerbTable kCheckpointTable = kCheckpointVerbs;
 
 }  // namespace conclave::cli

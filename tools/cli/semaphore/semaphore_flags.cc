@@ -151,7 +151,8 @@ Result<void> take_operator_flags(const Arguments& arguments, FlagId flag, Semaph
 
 constexpr Flag kSemaphoreFlags[] = {
     {kLimitFlag,
-     {.help = "how many permits there are: a number such as 6, or a share of --fleet such as 10%"}},
+     {.help = "how many permits there are: a number such as 6, or a share of --fleet such as 10%",
+      .goes_with_actions = true}},
     {kInitialLimitFlag,
      {.help = "how many permits there are, unless the semaphore has a limit already",
       .excludes = "limit set-limit"}},
@@ -159,10 +160,14 @@ constexpr Flag kSemaphoreFlags[] = {
      {.help = "do not store the limit, so that the semaphore is gone when nobody uses it",
       .excludes = "durable failure-budget set-limit"}},
     {kSemaphoreZoneLimitFlag,
-     {.help = "how many permits one zone may hold (default: no such limit)"}},
-    {kSemaphoreFleetFlag, {.help = "number of machines, for a limit that is given in percent"}},
+     {.help = "how many permits one zone may hold (default: no such limit)",
+      .goes_with_actions = true}},
+    {kSemaphoreFleetFlag,
+     {.help = "number of machines, for a limit that is given in percent",
+      .goes_with_actions = true}},
     {kSemaphoreFailureBudgetFlag,
-     {.help = "freeze the semaphore when N runs have failed; 0 means never"}},
+     {.help = "freeze the semaphore when N runs have failed; 0 means never",
+      .goes_with_actions = true}},
     {kSemaphoreWeightFlag, {.fallback = "1", .help = "how many permits this run counts as"}},
     {kSemaphoreZoneFlag, {.help = "this machine's zone, such as its rack"}},
     {kSemaphoreIdFlag,
@@ -211,17 +216,21 @@ constexpr Flag kSemaphoreFlags[] = {
     {kReleaseFlag,
      {.help = "take the permit from the holder with this id (see --status); its COMMAND is killed",
       .acts_on_existing = true,
-      .excludes = "freeze unfreeze forget"}},
+      .excludes = "freeze unfreeze forget",
+      .waits = true}},
     {kReleaseForceFlag,
      {.help = "with --release: free the permit at once, although its holder may still run",
       .excludes = "timeout",
-      .needs = "release"}},
+      .needs = "release",
+      .goes_with_actions = true}},
     {kFreezeFlag,
      {.help = "give no new permits until --unfreeze; present holders keep theirs",
       .acts_on_existing = true,
       .excludes = "unfreeze forget"}},
     {kSemaphoreReasonFlag,
-     {.help = "your reason for --freeze; waiters see this text", .needs = "freeze"}},
+     {.help = "your reason for --freeze; waiters see this text",
+      .needs = "freeze",
+      .goes_with_actions = true}},
     {kUnfreezeFlag,
      {.help = "give permits again, and set the number of failed runs to 0",
       .acts_on_existing = true,
@@ -313,8 +322,6 @@ Result<SemaphoreFlags> semaphore_flags(const Arguments& arguments) {
   return flags;
 }
 
-std::span<const Verb> semaphore_verbs() {
-  return kSemaphoreVerbs;
-}
+extern constexpr VerbTable kSemaphoreTable = kSemaphoreVerbs;
 
 }  // namespace conclave::cli

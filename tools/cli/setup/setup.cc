@@ -239,8 +239,6 @@ constexpr Verb kSetupVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> setup_verbs() {
-  return kSetupVerbs;
-}
+extern constexpr VerbTable kSetupTable = kSetupVerbs;
 
 }  // namespace conclave::cli

@@ -52,8 +52,6 @@ constexpr Verb kSetupRestoreVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> setup_restore_verbs() {
-  return kSetupRestoreVerbs;
-}
+extern constexpr VerbTable kSetupRestoreTable = kSetupRestoreVerbs;
 
 }  // namespace conclave::cli

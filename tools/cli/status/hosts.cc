@@ -92,7 +92,6 @@ constexpr Verb kHostsRows[] = {
     {.name = "hosts",
      .operands = "[HOST]",
      .operand_kinds = {ValueKind::word},
-     .checks_format = true,
      .summary = "list the hosts, with what runs on each, its versions and its problems",
      .details = "Lists the hosts of the members, candidates, instances and rollouts that you may "
                 "read. Give a host's name or one of its addresses to see that host in full.",
@@ -103,8 +102,6 @@ constexpr Verb kHostsRows[] = {
 
 }  // namespace
 
-std::span<const Verb> hosts_verbs() {
-  return kHostsRows;
-}
+extern constexpr VerbTable kHostsTable = kHostsRows;
 
 }  // namespace conclave::cli

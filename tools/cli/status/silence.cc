@@ -167,7 +167,6 @@ constexpr Verb kSilenceRows[] = {
      .flags = kSilenceAddFlags,
      .run = [](const Arguments& arguments) { return print(silence_problem(arguments)); }},
     {.name = "silence list",
-     .checks_format = true,
      .summary = "list the silences, with who added them, why and until when",
      .example = "  conclave silence list",
      .run = [](const Arguments& arguments) { return print(list_silences(arguments)); }},
@@ -180,8 +179,6 @@ constexpr Verb kSilenceRows[] = {
 
 }  // namespace
 
-std::span<const Verb> silence_verbs() {
-  return kSilenceRows;
-}
+extern constexpr VerbTable kSilenceTable = kSilenceRows;
 
 }  // namespace conclave::cli

@@ -417,7 +417,6 @@ constexpr std::string_view kOverallStatusDetails =
 
 constexpr Verb kOverallStatusRows[] = {
     {.name = "status",
-     .checks_format = true,
      .summary = "show on one screen what is going on, and what needs attention",
      .details = kOverallStatusDetails,
      .example = "  conclave status\n"
@@ -428,8 +427,6 @@ constexpr Verb kOverallStatusRows[] = {
 
 }  // namespace
 
-std::span<const Verb> status_verbs() {
-  return kOverallStatusRows;
-}
+extern constexpr VerbTable kStatusTable = kOverallStatusRows;
 
 }  // namespace conclave::cli

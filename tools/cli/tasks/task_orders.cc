@@ -220,7 +220,6 @@ constexpr Verb kTaskOrderVerbs[] = {
     {.name = "tasks list",
      .operands = "[NAME]",
      .operand_kinds = {ValueKind::name},
-     .checks_format = true,
      .summary = "list the queues, or the tasks of one queue",
      .details = "In the counts, tasks that wait for a further attempt are among the waiting ones. "
                 "A batch begins when tasks are added to a queue in which none waits or runs.",
@@ -232,7 +231,6 @@ constexpr Verb kTaskOrderVerbs[] = {
     {.name = "tasks show",
      .operands = "NAME ID",
      .operand_kinds = {ValueKind::name, ValueKind::name},
-     .checks_format = true,
      .summary = "show a task with its payload, checkpoint, worker and last error",
      .details = "The error includes the end of COMMAND's standard error if the worker has "
                 "--keep-errors. In JSON, the payload and the checkpoint are in base64.",
@@ -288,8 +286,6 @@ constexpr Verb kTaskOrderVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> task_order_verbs() {
-  return kTaskOrderVerbs;
-}
+extern constexpr VerbTable kTaskOrderTable = kTaskOrderVerbs;
 
 }  // namespace conclave::cli

@@ -218,16 +218,19 @@ constexpr Flag kTasksWorkFlags[] = {
       .help = "the pause after a task's first failure; it doubles each time, up to 1h"}},
     {kKeepErrorsFlag,
      {.help = "store the last 2 KiB of COMMAND's standard error with a failure, for conclave tasks "
-              "show"}},
+              "show",
+      .is_preset_by_unit = true}},
     {kExitAfterFailuresFlag,
      {.help =
-          "exit with status 125 when this many tasks in a row have failed in their first attempt"}},
+          "exit with status 125 when this many tasks in a row have failed in their first attempt",
+      .is_preset_by_unit = true}},
     {kFinishOnStopFlag,
      {.help = "at the first SIGTERM or Ctrl-C, let the running tasks finish; a second signal stops "
-              "them"}},
+              "them",
+      .is_preset_by_unit = true}},
     kTtlRow,
     {kMaxRuntimeFlag, {.help = "terminate COMMAND after this time, and count that as a failure"}},
-    kKillAfterRow,
+    {kKillAfterFlag, {.help = kKillAfterRow.help, .is_preset_by_unit = true}},
     {kQuietFlag, {.letter = 'q', .help = "print no messages about waiting for the cluster"}},
 };
 
@@ -264,7 +267,6 @@ constexpr Verb kTaskWorkVerbs[] = {
     {.name = "tasks add",
      .operands = "NAME [ID…]",
      .operand_kinds = {ValueKind::exclusive_name, ValueKind::key_part},
-     .checks_format = true,
      .summary = "add tasks to a queue",
      .details =
          "Without an ID, it reads one task from each line of standard input: the id, and "
@@ -306,8 +308,6 @@ constexpr Verb kTaskWorkVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> task_work_verbs() {
-  return kTaskWorkVerbs;
-}
+extern constexpr VerbTable kTaskWorkTable = kTaskWorkVerbs;
 
 }  // namespace conclave::cli

@@ -27,15 +27,18 @@ inline constexpr Flag kTtlRow{
 inline constexpr Flag kConflictRow{
     kConflictFlag,
     {.letter = 'E', .help = "exit with this status instead of 120 if --timeout passes"}};
-inline constexpr Flag kQuietRow{
-    kQuietFlag, {.letter = 'q', .help = "print no messages about waiting or about --timeout"}};
+inline constexpr Flag kQuietRow{kQuietFlag,
+                                {.letter = 'q',
+                                 .help = "print no messages about waiting or about --timeout",
+                                 .goes_with_actions = true}};
 inline constexpr Flag kLeaveRunningRow{
     kLeaveRunningFlag,
     {.help = "let processes that COMMAND leaves behind keep running after the release"}};
 inline constexpr Flag kBreakRow{
     kBreakFlag,
     {.help = "remove the holder whose fencing token is N, which --list shows as fence",
-     .acts_on_existing = true}};
+     .acts_on_existing = true,
+     .waits = true}};
 inline constexpr Flag kMaxRuntimeRow{
     kMaxRuntimeFlag, {.help = "terminate COMMAND after this time, and exit with status 124"}};
 inline constexpr Flag kKillAfterRow{

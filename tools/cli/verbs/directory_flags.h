@@ -10,9 +10,9 @@ namespace conclave::cli {
 inline constexpr TextFlag kCopyFlag{"copy", ValueKind::path};
 inline constexpr Flag kCopyRow{
     kCopyFlag,
-    {.help =
-         "file in which to save the registry, so that this command "
-         "can start while the cluster is unreachable; in a namespace, its name gets an ending"}};
+    {.help = "file in which to save the registry, so that this command "
+             "can start while the cluster is unreachable; in a namespace, its name gets an ending",
+     .is_preset_by_unit = true}};
 inline constexpr DurationFlag kKeepMissingFlag{"keep-missing"};
 inline constexpr Flag kKeepMissingRow{
     kKeepMissingFlag,

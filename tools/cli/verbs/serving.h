@@ -31,7 +31,8 @@ inline constexpr Flag kTrustedCaFileRow{
 inline constexpr BooleanFlag kTrustNetworkFlag{"trust-network"};
 inline constexpr Flag kTrustNetworkRow{
     kTrustNetworkFlag,
-    {.help = "serve other machines that have no certificate; also CONCLAVE_TRUST_NETWORK=true"}};
+    {.help = "serve other machines that have no certificate; also CONCLAVE_TRUST_NETWORK=true",
+     .has_variable = true}};
 // A verb whose own protocol is not HTTP needs this flag to serve /health and /metrics.
 inline constexpr TextFlag kListenMetricsFlag{"listen-metrics", ValueKind::word};
 inline constexpr Flag kListenMetricsRow{kListenMetricsFlag,
