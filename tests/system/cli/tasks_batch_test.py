@@ -225,7 +225,7 @@ class OnConclaved(TasksRig):
         self.run_conclave("tasks", "work", "q", "--exit-after-failures", 3, *broken, status=125)
         self.assertEqual(self.queue()["failed"], 3)
         self.run_conclave("tasks", "work", "q", *broken, status=119)
-        self.assertIn("20 of the 20 failed tasks have made their last attempt on", self.run_conclave("tasks", "wait", "q", status=1))
+        self.assertIn("20 tasks", self.run_conclave("tasks", "wait", "q", status=1))
         # These have failed before, so they say nothing about this machine.
         self.run_conclave("tasks", "retry", "q", "--all")
         self.run_conclave("tasks", "work", "q", "--exit-after-failures", 3, *broken, status=119)

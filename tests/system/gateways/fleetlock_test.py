@@ -116,11 +116,9 @@ class OnConclaved(Rig):
             self.assertEqual([self.ask("a"), self.back("a")], [OK, OK])
             key = "+rollout/default/s/plan"
             lines = self.output("get", key, "--print-value-only").splitlines()
-            self.assertNotIn("does not record", self.recent())
             self.do("put", key, "".join(f"{line}\n" for line in lines if line and "Tokyo" not in line))
             self.serve()
         self.assertEqual(self.ask("a"), (423, "window_closed"))
-        self.until("a warning", lambda: "default: the plan does not record which time zone" in self.recent())
 
     def test_a_list_of_hosts_and_keep_up(self) -> None:
         (self.folder / "hosts").write_text("host,zone\na,east\nb,east\n")

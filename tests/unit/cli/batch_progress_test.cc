@@ -46,13 +46,5 @@ TEST(BatchProgress, GivesNoTimeWhileOnlyRetriesAreLeft) {
             "970 of 1000 done, 0 running, 0 failed, 30 retrying");
 }
 
-TEST(BatchProgress, NamesAMachineOnlyIfItHasMostFailures) {
-  std::vector<TaskInfo> failed;
-  for (const char* host : {"a", "b", "a", "c", "b", "a"}) failed.emplace_back().worker.host = host;
-  EXPECT_EQ(suspect_host(failed), "");
-  failed.push_back(failed.back());
-  EXPECT_EQ(suspect_host(failed), "4 of the 7 failed tasks have made their last attempt on a");
-}
-
 }  // namespace
 }  // namespace conclave::cli

@@ -5,9 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <iterator>
-#include <map>
 #include <memory>
-#include <mutex>
 #include <utility>
 
 #include <nlohmann/json.hpp>
@@ -19,7 +17,6 @@
 #include "conclave/http/refusal_log.h"
 #include "conclave/http/thread_pool.h"
 #include "conclave/machine/actions.h"
-#include "conclave/rollout/plan/windows.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/rollout/stored/entries.h"
 #include "conclave/session/store_calls.h"
@@ -28,7 +25,6 @@ namespace conclave::fleetlock {
 namespace {
 
 constexpr std::chrono::seconds kResponseTimeMax(24);
-constexpr std::chrono::seconds kZoneCheckInterval(10);
 
 // A FleetLock request, in the terms of a rollout. A successful response is 200 with no body. Any
 // other response has the body {"kind": a fixed word, "value": a message}.
@@ -237,30 +233,6 @@ class Bridge {
     const bool has_time = job->poll_until - BootClock::now() > std::chrono::milliseconds(500);
     const bool waits = asked && !asked->permit && is_worth_waiting(asked->refusal) && has_time;
     if (!waits || !polls_.run(poll)) answer(*job, asked);
-    if (asked && (asked->permit || asked->refusal.reason == RolloutReason::window_closed)) {
-      warn_of_own_zone(job->call.group);
-    }
-  }
-
-  // Warns if the plan does not say which time zone "local" is, as in plans of release 0.2.0.
-  void warn_of_own_zone(const std::string& group) {
-    std::unique_lock lock(mutex_);
-    ZoneCheck& check = zone_checks_[group];
-    if (BootClock::now() < check.next) return;
-    check.next = BootClock::now() + kZoneCheckInterval;
-    lock.unlock();
-    const Result<RolloutTerms> terms = Rollout(store_, group).terms();
-    if (!terms || !terms->local_zone.empty()) return;
-    const auto windows = rollout::Windows::parse(terms->plan.windows, terms->plan.blackouts);
-    if (!windows || !windows->is_local()) return;
-    lock.lock();
-    if (std::exchange(check.warned_revision, terms->revision) == terms->revision) return;
-    lock.unlock();
-    options_.log.warn(
-        group +
-        ": the plan does not record which time zone local is, so this bridge uses its "
-        "own; name a zone such as Europe/Berlin with: " +
-        advised_command("rollout set", {group}, {{"--window"}}));
   }
 
   void answer(const Job& job, const Result<RolloutAdmission>& asked) {
@@ -295,12 +267,6 @@ class Bridge {
   const ServeOptions options_;
   std::atomic<std::uint64_t> given_ = 0;
   std::atomic<std::uint64_t> returned_ = 0;
-  struct ZoneCheck {
-    Instant next{};
-    std::int64_t warned_revision = 0;  // of the plan
-  };
-  std::mutex mutex_;
-  std::map<std::string, ZoneCheck> zone_checks_;  // by group; protected by mutex_
   // The pools are separate, so that waiting hosts never delay a release. If no thread is free for a
   // long poll, the host is refused at once, which the protocol allows.
   http::ThreadPool polls_{256, 0};

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
 #include <utility>
 
 #include "conclave/base/text/display.h"
@@ -57,19 +56,6 @@ std::string batch_summary(const TaskQueueStatus& status, Duration waited) {
   return formatted("{} finished, {} failed, after a wait of {}",
                    status.finished ? std::to_string(*status.finished) : "an unknown number",
                    status.failed, duration_text(waited));
-}
-
-std::string suspect_host(const std::vector<TaskInfo>& failed) {
-  // One or two failures are too few to suspect a host.
-  constexpr std::size_t kFewest = 3;
-  std::map<std::string, std::size_t> failures;
-  for (const TaskInfo& task : failed) ++failures[task.worker.host];
-  for (const auto& [host, count] : failures) {
-    if (count < kFewest || 2 * count <= failed.size()) continue;
-    return formatted("{} of the {} failed tasks have made their last attempt on {}", count,
-                     failed.size(), printable(host));
-  }
-  return {};
 }
 
 }  // namespace conclave::cli

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "conclave/base/clock.h"
 #include "conclave/tasks/task_queue.h"
@@ -29,8 +28,5 @@ std::string progress_line(const TaskQueueStatus& status, std::optional<Duration>
                           std::size_t columns);
 // Returns a text such as "19 finished, 1 failed, after a wait of 6 min".
 std::string batch_summary(const TaskQueueStatus& status, Duration waited);
-// If most of the failed tasks, and at least three, made their last attempt on the same host,
-// returns a sentence that names that host. Otherwise returns "".
-std::string suspect_host(const std::vector<TaskInfo>& failed);
 
 }  // namespace conclave::cli

@@ -182,10 +182,6 @@ int run_tasks_wait(const Arguments& arguments) {
   display.clear();
   if (!ended) return fail(ended.error());
   if (!ended->has_value()) say("timed out: " + printable(name) + " has " + task_counts_text(last));
-  if (*ended == static_cast<int>(ExitStatus::failed)) {
-    const auto failed = TaskQueue(*client, name).list_all(TaskState::failed);
-    if (const std::string text = failed ? suspect_host(*failed) : ""; !text.empty()) say(text);
-  }
   return ended->value_or(static_cast<int>(ExitStatus::timed_out));
 }
 

@@ -5,7 +5,6 @@
 
 #include "conclave/catalog/agent/routes.h"
 #include "conclave/catalog/entries.h"
-#include "conclave/registry/summary.h"
 
 namespace conclave::catalog {
 namespace {
@@ -61,19 +60,7 @@ bool AgentFront::handle_before_view(const http::Request& request, const http::Re
   return true;
 }
 
-void AgentFront::warn_of_weights(const DirectoryView& view) {
-  for (const std::string& name : changed_services(*view_, view)) {
-    if (view.service(name)->instances().empty()) own_services_.erase(name);
-    if (!own_services_.contains(name)) continue;
-    const std::string text = mixed_weights_text(*view.service(name));
-    if (text.empty()) continue;
-    log_.warn(std::string(name).append(" ") + text);
-    own_services_.erase(name);
-  }
-}
-
 void AgentFront::await(Waiter waiter) {
-  own_services_.insert(waiter.instance.service);
   if (is_cut_off_ || is_shown(waiter.instance)) return release(waiter);
   const std::uint64_t number = ++last_waiter_;
   waiter.reply.on_gone([this, number] { waiters_.erase(number); });
@@ -84,7 +71,6 @@ void AgentFront::await(Waiter waiter) {
 }
 
 void AgentFront::show(std::shared_ptr<const DirectoryView> view, bool is_cut_off) {
-  if (view_) warn_of_weights(*view);
   view_ = std::move(view);
   is_cut_off_ = is_cut_off;
   std::erase_if(waiters_, [this](const auto& one) {

@@ -3,8 +3,6 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <set>
-#include <string>
 #include <utility>
 
 #include "conclave/catalog/agent/driver.h"
@@ -26,7 +24,7 @@ class AgentFront {
  public:
   AgentFront(AgentDriver& driver, const http::Server& server, AgentOptions options,
              const http::OperatorLog& log)
-      : driver_(driver), server_(server), options_(std::move(options)), log_(log) {}
+      : driver_(driver), server_(server), options_(std::move(options)), refusals_(log.warn) {}
 
   // Returns false if the request is not for the agent. The caller must then pass it to the catalog.
   bool handle(const http::Request& request, const http::Reply& reply);
@@ -39,7 +37,6 @@ class AgentFront {
   };
 
   bool handle_before_view(const http::Request& request, const http::Reply& reply);
-  void warn_of_weights(const DirectoryView& view);
   void await(Waiter waiter);
   bool is_shown(const Instance& instance) const;
   void release(const Waiter& waiter) const;
@@ -47,9 +44,7 @@ class AgentFront {
   AgentDriver& driver_;
   const http::Server& server_;
   AgentOptions options_;
-  const http::OperatorLog& log_;
-  http::RefusalLog refusals_{log_.warn};
-  std::set<std::string> own_services_;  // this agent's services, whose weights may need a warning
+  http::RefusalLog refusals_;
   std::shared_ptr<const DirectoryView> view_;  // the registry's latest state, or null if unread
   bool is_cut_off_ = true;
   std::map<std::uint64_t, Waiter> waiters_;
