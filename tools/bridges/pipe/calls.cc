@@ -99,6 +99,12 @@ void Calls::answer_from_worker(const Call& call, std::function<Json()> make) {
   });
 }
 
+void Calls::answer_with(const Call& call, std::function<Result<Json>(Store&)> work) {
+  run_blocking([this, call, work = std::move(work)]() -> Executor::Task {
+    return [this, call, result = work(client_)] { answer(call, result); };
+  });
+}
+
 Result<void> Calls::report_changes(const Call& call, Request& request) {
   if (Result<void> good = request.check(); !good) return good;
   reports_changes_ = true;

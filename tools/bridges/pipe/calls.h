@@ -26,6 +26,9 @@ struct Call {
 };
 
 Json json_of(const Error& error);
+inline Result<Json> empty_response(const Result<void>& done) {
+  return done ? Result<Json>(Json::object()) : done.error();
+}
 // Builds the JSON field `guard` from the compares that an instance is still registered.
 Json guard_of(const std::vector<Compare>& still_registered);
 
@@ -64,6 +67,8 @@ class Calls {
   void answer(const Call& call, Result<Json> result);
   // Like answer(), but for a reply that may be large. `make` builds the reply on a worker thread.
   void answer_from_worker(const Call& call, std::function<Json()> make);
+  // Runs `work`, which may block, on a worker thread, and replies with its result.
+  void answer_with(const Call& call, std::function<Result<Json>(Store&)> work);
   Result<void> report_changes(const Call& call, Request& request);
   // Returns the reply fields `revision` and `changed`, if the program asked for them with
   // `report_changes`. `keys` holds the key of each operation in the transaction.

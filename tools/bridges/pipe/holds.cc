@@ -64,10 +64,6 @@ Error silence_of(const Client& client) {
   return with_endpoints({Errc::unavailable, "the cluster does not answer"}, client);
 }
 
-Result<Json> empty_response(const Result<void>& done) {
-  return done ? Result<Json>(Json::object()) : done.error();
-}
-
 void send_loss(Output& output, RequestId id, const std::string& what, const std::string& why,
                const std::vector<pid_t>& terminated) {
   Json event{{"event", "lost"}, {"of", id}};

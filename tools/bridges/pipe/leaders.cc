@@ -151,10 +151,9 @@ Result<void> publish_state(Calls& calls, const Holds& holds, const Call& call, R
   if (!holds.has(id)) return Error{Errc::not_held, "the term has ended; nothing was published"};
   const Leadership* term = holds.term(id);
   if (term == nullptr) return Error{Errc::invalid_argument, "while must name a campaign"};
-  term->async_publish(std::move(state), {.deadline = calls.request_deadline()},
-                      [&calls, call](const Result<void>& done) {
-                        calls.answer(call, done ? Result<Json>(Json::object()) : done.error());
-                      });
+  term->async_publish(
+      std::move(state), {.deadline = calls.request_deadline()},
+      [&calls, call](const Result<void>& done) { calls.answer(call, empty_response(done)); });
   return {};
 }
 

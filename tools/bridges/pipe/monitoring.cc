@@ -2,11 +2,11 @@
 
 #include <chrono>
 #include <cstddef>
-#include <functional>
 #include <string>
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/printing.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/lock/mutex.h"
 
@@ -15,34 +15,6 @@ namespace {
 
 // Lower than the backlog limit for warnings, so that log events never displace a warning.
 constexpr std::size_t kEventBacklogMaxBytes = std::size_t{256} << 10;
-
-const char* word_for_kind(ClientEvent::Kind kind) {
-  switch (kind) {
-    case ClientEvent::Kind::connected:
-      return "connected";
-    case ClientEvent::Kind::disconnected:
-      return "disconnected";
-    case ClientEvent::Kind::retry:
-      return "retry";
-    case ClientEvent::Kind::session_opened:
-      return "session_opened";
-    case ClientEvent::Kind::session_in_jeopardy:
-      return "session_in_jeopardy";
-    case ClientEvent::Kind::session_safe:
-      return "session_safe";
-    case ClientEvent::Kind::refused:
-      return "refused";
-    case ClientEvent::Kind::session_lost:
-      break;
-  }
-  return "session_lost";
-}
-
-void answer_with(Calls& calls, const Call& call, std::function<Result<Json>(Store&)> work) {
-  calls.run_blocking([&calls, call, work = std::move(work)]() -> Executor::Task {
-    return [&calls, call, result = work(calls.client())] { calls.answer(call, result); };
-  });
-}
 
 }  // namespace
 
@@ -59,7 +31,7 @@ void EventLog::report(const ClientEvent& event) {
     ++dropped_;
     return;
   }
-  Json message{{"event", "log"}, {"kind", word_for_kind(event.kind)}, {"message", event.message}};
+  Json message{{"event", "log"}, {"kind", enumerator_name(event.kind)}, {"message", event.message}};
   if (!event.endpoint.empty()) message["endpoint"] = event.endpoint;
   if (event.lease != 0) message["lease"] = hex(static_cast<std::uint64_t>(event.lease));
   if (dropped_ > 0) message["dropped"] = std::exchange(dropped_, 0);
@@ -84,7 +56,7 @@ Result<void> read_counters(Calls& calls, const Call& call, const Request& reques
 Result<void> read_locks(Calls& calls, const Call& call, Request& request) {
   const std::string prefix = request.text("prefix").value_or("");
   if (Result<void> good = request.check(); !good) return good;
-  answer_with(calls, call, [prefix](Store& store) -> Result<Json> {
+  calls.answer_with(call, [prefix](Store& store) -> Result<Json> {
     const Result<LockList> list = list_locks(store, prefix);
     if (!list) return list.error();
     Json rows = Json::array();
@@ -106,7 +78,7 @@ Result<void> break_lock(Calls& calls, const Call& call, Request& request) {
   const Fence fence{request.needed_number("fence")};
   const bool force = request.flag("force");
   if (Result<void> good = request.check(); !good) return good;
-  answer_with(calls, call, [name, fence, force, stop = call.stop](Store& store) -> Result<Json> {
+  calls.answer_with(call, [name, fence, force, stop = call.stop](Store& store) -> Result<Json> {
     const auto broken = Mutex::break_holder(store, name, fence, {.force = force, .stop = stop});
     if (!broken && broken.error().code != Errc::not_held) return broken.error();
     return Json{{"broken", broken.has_value()}};

@@ -3,25 +3,12 @@
 #include <string>
 #include <utility>
 
+#include "conclave/base/printing.h"
 #include "conclave/pipe/holds.h"
 #include "conclave/registry/entries.h"
 
 namespace conclave::pipe_bridge {
 namespace {
-
-const char* word_for(RegistrationState state) {
-  switch (state) {
-    case RegistrationState::pending:
-      return "pending";
-    case RegistrationState::registered:
-      return "registered";
-    case RegistrationState::replaced:
-      return "replaced";
-    case RegistrationState::withdrawn:
-      break;
-  }
-  return "withdrawn";
-}
 
 // Whether the error is about permissions or the login, so that a retry cannot help.
 bool is_denied(const Error& error) {
@@ -76,7 +63,7 @@ Result<void> Registrations::step_aside(Call& call, Request& request) {
   if (!has(id)) return Error{Errc::not_held, "that request has no registered instance"};
   Registration& registration = announced_.at(id).registration;
   registration.step_aside();
-  calls_.answer(call, Json{{"state", word_for(registration.state())}});
+  calls_.answer(call, Json{{"state", enumerator_name(registration.state())}});
   return {};
 }
 
@@ -117,15 +104,14 @@ void Registrations::answer_when_stored(const Call& call, RequestId id) {
 }
 
 void Registrations::withdraw(const Call& call, RequestId id) {
-  announced_.at(id).registration.async_withdraw([this, call](const Result<void>& gone) {
-    calls_.answer(call, gone ? Result<Json>(Json::object()) : gone.error());
-  });
+  announced_.at(id).registration.async_withdraw(
+      [this, call](const Result<void>& gone) { calls_.answer(call, empty_response(gone)); });
   announced_.erase(id);
 }
 
 bool Registrations::update(Announced& announced) {
   const Registration& registration = announced.registration;
-  const Json state{{"state", word_for(registration.state())},
+  const Json state{{"state", enumerator_name(registration.state())},
                    {"lost", registration.why_lost().has_value()},
                    {"guard", guard_of(registration.still_registered())}};
   if (std::exchange(announced.reported, state) == state) return false;

@@ -216,10 +216,8 @@ class Server {
     call.name = request.needed_text("name");
     const SemaphoreLimit limit{.total = {request.needed_number("limit")}};
     if (Result<void> good = request.check(); !good) return good;
-    calls_.run_blocking([this, call, limit]() -> Executor::Task {
-      return [this, call, set = Semaphore::set_limit(calls_.client(), call.name, limit)] {
-        calls_.answer(call, set ? Result<Json>(Json::object()) : set.error());
-      };
+    calls_.answer_with(call, [name = call.name, limit](Store& store) {
+      return empty_response(Semaphore::set_limit(store, name, limit));
     });
     return {};
   }
@@ -255,7 +253,7 @@ class Server {
       if (done && reader != nullptr) done = reader->set_endpoints(endpoints);
       calls_.executor().post([this, call, done, endpoints] {
         if (done) calls_.note_given(endpoints);
-        calls_.answer(call, done ? Result<Json>(Json::object()) : done.error());
+        calls_.answer(call, empty_response(done));
       });
     };
     return {};

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/printing.h"
 #include "conclave/base/text/base64.h"
 #include "conclave/machine/actions.h"
 #include "conclave/session/store_calls.h"
@@ -24,10 +25,7 @@ Result<Json> outcomes_of(const Result<AddReport>& report) {
   if (!report) return report.error();
   if (report->error) return *report->error;
   Json outcomes = Json::array();
-  for (const AddOutcome outcome : report->outcomes) {
-    const char* skipped = outcome == AddOutcome::recently_done ? "recently_done" : "already_queued";
-    outcomes.push_back(outcome == AddOutcome::added ? "added" : skipped);
-  }
+  for (const AddOutcome outcome : report->outcomes) outcomes.push_back(enumerator_name(outcome));
   return Json{{"outcomes", std::move(outcomes)}};
 }
 
@@ -74,12 +72,6 @@ void answer_with_queue_status(Calls& calls, const Call& call, std::optional<Inst
                              std::min(calls.request_deadline(), last_response_at), on_read);
 }
 
-// A mistyped name must not look like a queue without failures.
-Result<std::int64_t> retry_failed_tasks(const TaskQueue& queue) {
-  const Result<TaskQueueStatus> status = existing_queue_status(queue);
-  return status ? queue.retry_failed() : status.error();
-}
-
 // Reads and validates the queue's name. Call this after reading the request's other fields.
 Result<void> read_queue_name(const Calls& calls, Call& call, Request& request) {
   call.name = request.needed_text("name");
@@ -124,16 +116,14 @@ Result<void> read_queue_status(Calls& calls, Call& call, Request& request) {
 Result<void> retry_tasks(Calls& calls, Call& call, Request& request) {
   const std::optional<std::string> id = request.text("task");
   if (Result<void> good = read_queue_name(calls, call, request); !good) return good;
-  calls.run_blocking([&calls, call, id, queue = TaskQueue(calls.client(), call.name)] {
+  calls.answer_with(call, [call, id](Store& store) {
     const session::ScopedCallLimit limit(std::nullopt, call.stop);
-    const Result<std::int64_t> count = [&]() -> Result<std::int64_t> {
-      if (!id) return retry_failed_tasks(queue);
-      if (const Result<void> done = queue.retry(*id); !done) return done.error();
-      return 1;
-    }();
-    return Executor::Task([&calls, call, count] {
-      calls.answer(call, count ? Result<Json>(Json{{"retried", *count}}) : count.error());
-    });
+    const TaskQueue queue(store, call.name);
+    const auto retried = [](std::int64_t count) { return Json{{"retried", count}}; };
+    if (id) return queue.retry(*id).transform([&] { return retried(1); });
+    // A mistyped name must not look like a queue without failures.
+    const Result<TaskQueueStatus> status = existing_queue_status(queue);
+    return (status ? queue.retry_failed() : status.error()).transform(retried);
   });
   return {};
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/base/printing.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/xds/envoy.pb.h"
@@ -12,8 +13,6 @@
 namespace conclave::xds {
 namespace {
 
-constexpr std::array<std::string_view, 4> kTypeNames = {"cluster", "assignment", "listener",
-                                                        "route"};
 constexpr std::array<std::string_view, 4> kTypeUrls = {
     "type.googleapis.com/envoy.config.cluster.v3.Cluster",
     "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment",
@@ -206,7 +205,7 @@ void add_leaving(wire::ClusterLoadAssignment& assignment, std::span<const Endpoi
 }  // namespace
 
 std::string_view name_of(Type type) {
-  return kTypeNames.at(static_cast<std::size_t>(type));
+  return enumerator_name(type);
 }
 
 std::string_view url_of(Type type) {

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "conclave/base/printing.h"
 #include "conclave/base/text/base64.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
@@ -85,8 +86,7 @@ bool may_be_csv_row(const NewTask& task) {
 }  // namespace
 
 std::string task_state_name(TaskState state) {
-  constexpr const char* kNames[] = {"waiting", "running", "retrying", "failed"};
-  return kNames[static_cast<std::size_t>(state)];
+  return std::string(enumerator_name(state));
 }
 
 Result<std::vector<NewTask>> tasks_in_lines(std::string_view bytes) {

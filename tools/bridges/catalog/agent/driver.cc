@@ -19,6 +19,7 @@
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/resolver.h"
 #include "conclave/base/os/stop.h"
+#include "conclave/base/os/this_machine.h"
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/text.h"
 #include "conclave/http/thread_pool.h"
@@ -43,13 +44,8 @@ constexpr Duration kReadRetryPause = std::chrono::milliseconds(200);
 
 // Returns the host's only IPv4 address apart from loopback, or "" if it has none or several.
 std::string only_own_address() {
-  const auto all = interface_addresses();
-  if (!all) return {};
-  std::set<std::string> found;
-  for (const InterfaceAddress& one : *all) {
-    if (!one.is_up || one.address.family() != AF_INET) continue;
-    if (const std::string ip = one.address.ip(); !ip.starts_with("127.")) found.insert(ip);
-  }
+  auto found = own_ips() | std::ranges::to<std::set<std::string>>();
+  std::erase_if(found, [](const std::string& ip) { return ip.contains(':') || is_loopback(ip); });
   return found.size() == 1 ? *found.begin() : "";
 }
 

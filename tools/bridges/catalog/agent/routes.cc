@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 #include <openssl/crypto.h>
 
+#include "conclave/base/printing.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/catalog/agent/marks.h"
 
@@ -106,11 +107,10 @@ AgentResponse get_services(const AgentCall& call) {
 }
 
 AgentResponse get_checks(const AgentCall& call) {
-  static constexpr std::array kTypeNames{"", "http", "tcp", "grpc", "ttl", "maintenance"};
   auto all = nlohmann::json::object();
   const auto add = [&all](const ServiceDefinition& service, const CheckDefinition& check,
                           const std::string& output) {
-    const char* const check_type = kTypeNames.at(static_cast<std::size_t>(check.type));
+    const std::string_view check_type = enumerator_name(check.type);
     all[check.id] = {{"Node", "conclave"},      {"CheckID", check.id},
                      {"Name", check.name},      {"Status", name_of(check.status)},
                      {"Notes", check.notes},    {"Output", output},
