@@ -5,7 +5,7 @@
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/last_output.h"
 #include "conclave/base/text/utf8.h"
-#include "conclave/tasks/save_machine.h"
+#include "conclave/machine/txn_loop.h"
 #include "conclave/tasks/task.h"
 
 namespace conclave::tasks {
@@ -34,6 +34,33 @@ void shorten(std::string& text) {
   }
   text.resize(size);
 }
+
+// Stores a task's checkpoint. Invariant: each write requires that the claim key still exists, and
+// that the checkpoint is unchanged. So a delayed write never replaces a newer checkpoint.
+class SaveMachine final : public machine::TxnLoop<void> {
+ public:
+  SaveMachine(const Guard& claim, Put put, std::shared_ptr<session::WriteOrder> order,
+              Instant deadline)
+      : TxnLoop(deadline),
+        key_(put.key),
+        txn_{.compares = {claim.compare()}},
+        order_(std::move(order)) {
+    txn_.success.emplace_back(std::move(put));
+  }
+
+ private:
+  Txn next(machine::Clocks) override { return sent_ = order_->ordered(txn_, key_); }
+  void on_answer(machine::Clocks, const TxnResult& response) override {
+    if (order_->needs_repeat(sent_, response)) return;
+    if (response.succeeded) return end({});
+    fail({Errc::not_held, "the task is not held any more"});
+  }
+
+  std::string key_;
+  Txn txn_;
+  Txn sent_;
+  std::shared_ptr<session::WriteOrder> order_;
+};
 
 }  // namespace
 
