@@ -22,6 +22,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/clock.h"
+#include "conclave/base/os/signal_mask.h"
 #include "conclave/base/text/format.h"
 #include "conclave/runner/guardian/connection.h"
 #include "conclave/runner/guardian/deadline.h"
@@ -80,11 +81,8 @@ class Guardian {
     sigset_t all;
     sigfillset(&all);
     ::pthread_sigmask(SIG_SETMASK, &all, nullptr);
-    sigset_t heard;
-    sigemptyset(&heard);
-    for (const int signal : {SIGCHLD, SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2}) {
-      sigaddset(&heard, signal);
-    }
+    const sigset_t heard =
+        signal_set({SIGCHLD, SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2});
     signals_ = UniqueFd(::signalfd(-1, &heard, SFD_CLOEXEC | SFD_NONBLOCK));
   }
 
@@ -482,8 +480,7 @@ class Guardian {
     for (std::string& argument : command_) arguments.push_back(argument.data());
     arguments.push_back(nullptr);
     // Few programs unblock inherited signals, so most would never receive SIGTERM.
-    sigset_t none;
-    sigemptyset(&none);
+    const sigset_t none = signal_set({});
     ::pthread_sigmask(SIG_SETMASK, &none, nullptr);
     ::execvp(arguments[0], arguments.data());
     const int error_number = errno;

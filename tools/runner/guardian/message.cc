@@ -15,10 +15,7 @@ void append_text(std::string& out, std::string_view text) {
 
 std::optional<std::string> take_text(ByteReader& reader) {
   const auto size = reader.le<std::uint32_t>();
-  if (!size) return std::nullopt;
-  const auto text = reader.take(*size);
-  if (!text) return std::nullopt;
-  return std::string(*text);
+  return size ? std::optional<std::string>(reader.take(*size)) : std::nullopt;
 }
 
 }  // namespace

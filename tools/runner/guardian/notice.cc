@@ -8,6 +8,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "conclave/base/os/signal_mask.h"
 #include "conclave/base/text/terminal_text.h"
 
 namespace conclave {
@@ -47,9 +48,7 @@ void tell_in_passing(std::string_view line) {
   interrupt.sa_handler = [](int) {};
   struct sigaction before {};
   ::sigaction(SIGALRM, &interrupt, &before);
-  sigset_t alarm;
-  sigemptyset(&alarm);
-  sigaddset(&alarm, SIGALRM);
+  const sigset_t alarm = signal_set({SIGALRM});
   ::pthread_sigmask(SIG_UNBLOCK, &alarm, nullptr);
   // The timer repeats, since its first signal may come before the write has begun.
   constexpr timeval kWait{.tv_sec = 0, .tv_usec = 20'000};

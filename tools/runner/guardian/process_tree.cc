@@ -36,8 +36,8 @@ struct ProcessLine {
 };
 
 // /proc/<pid>/stat is "pid (comm) state ppid …"; comm may hold anything, so the last ')' counts.
-std::optional<ProcessLine> read_process(const char* pid_text) {
-  const std::string path = std::string("/proc/") + pid_text + "/stat";
+std::optional<ProcessLine> read_process(pid_t pid) {
+  const std::string path = formatted("/proc/{}/stat", pid);
   const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (file < 0) return std::nullopt;
   char text[512];
@@ -54,16 +54,18 @@ std::optional<ProcessLine> read_process(const char* pid_text) {
   // number of threads is the 16th field after the parent.
   long long threads = 0;
   for (int i = 0; i < 16; ++i) threads = std::strtoll(field, &field, 10);
-  return ProcessLine{static_cast<pid_t>(std::strtol(pid_text, nullptr, 10)), parent,
-                     (state == 'Z' || state == 'X') && threads <= 1, state == 'T'};
+  return ProcessLine{pid, parent, (state == 'Z' || state == 'X') && threads <= 1, state == 'T'};
+}
+
+// Links are compared and not followed, because a file on a dead server would block.
+std::filesystem::path target_of(const std::string& link) {
+  std::error_code ignored;
+  return std::filesystem::read_symlink(link, ignored);
 }
 
 // Whether /proc belongs to our pid namespace. Otherwise its pids would name the wrong processes.
 bool has_own_proc() {
-  char self[16];
-  const ssize_t size = ::readlink("/proc/self", self, sizeof(self));
-  return size > 0 &&
-         std::string(self, static_cast<std::size_t>(size)) == std::to_string(::getpid());
+  return target_of("/proc/self") == std::to_string(::getpid());
 }
 
 // The processes or descriptors that a folder of /proc lists. nullopt if it cannot be read.
@@ -83,15 +85,9 @@ std::vector<ProcessLine> all_processes() {
   if (!has_own_proc()) return {};
   std::vector<ProcessLine> processes;
   for (const pid_t pid : numbers_in("/proc").value_or(std::vector<int>())) {
-    if (const auto line = read_process(std::to_string(pid).c_str())) processes.push_back(*line);
+    if (const auto line = read_process(pid)) processes.push_back(*line);
   }
   return processes;
-}
-
-// Links are compared and not followed, because a file on a dead server would block.
-std::filesystem::path target_of(const std::string& link) {
-  std::error_code ignored;
-  return std::filesystem::read_symlink(link, ignored);
 }
 
 // Returns "" if the process has ended.
@@ -163,7 +159,7 @@ std::vector<pid_t> running_processes() {
 }
 
 bool is_stopped(pid_t process) {
-  const auto line = read_process(std::to_string(process).c_str());
+  const auto line = read_process(process);
   return line && line->stopped;
 }
 
@@ -182,7 +178,7 @@ bool is_orphaned(pid_t group) {
 }
 
 pid_t guardian_above(pid_t process) {
-  while (const auto line = read_process(std::to_string(process).c_str())) {
+  while (const auto line = read_process(process)) {
     process = line->parent;
     if (name_of_process(process) == kGuardianName) return process;
   }
@@ -194,7 +190,7 @@ bool has_parallel_programs(pid_t supervisor) {
   std::unordered_set<pid_t> callers;
   std::unordered_set<pid_t> jobs;
   bool is_supervisor = true;
-  for (pid_t pid = supervisor; const auto line = read_process(std::to_string(pid).c_str());) {
+  for (pid_t pid = supervisor; const auto line = read_process(pid);) {
     callers.insert(pid);
     if (is_supervisor && ::getpgid(pid) != pid) jobs.insert(::getpgid(pid));
     is_supervisor = name_of_process(pid) == kGuardianName;

@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "conclave/base/os/signal_mask.h"
 #include "conclave/runner/guardian/message.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/guardian/process_tree.h"
@@ -56,12 +57,8 @@ bool is_only_user(pid_t supervisor, pid_t job) {
 // byte received on the connection makes the listener continue its process group.
 [[noreturn]] void run_listener(int connection) {
   ::prctl(PR_SET_NAME, kListenerName);
-  sigset_t heard;
-  sigemptyset(&heard);
-  for (const int signal :
-       {SIGINT, SIGQUIT, SIGHUP, SIGTSTP, SIGTTIN, SIGTTOU, SIGWINCH, kTerminalRequest}) {
-    sigaddset(&heard, signal);
-  }
+  const sigset_t heard =
+      signal_set({SIGINT, SIGQUIT, SIGHUP, SIGTSTP, SIGTTIN, SIGTTOU, SIGWINCH, kTerminalRequest});
   const int signals = ::signalfd(-1, &heard, SFD_NONBLOCK);
   for (;;) {
     pollfd sources[2] = {{connection, POLLIN, 0}, {signals, POLLIN, 0}};

@@ -9,6 +9,7 @@
 #include <arpa/inet.h>
 
 #include "conclave/base/os/this_machine.h"
+#include "conclave/base/text/url.h"
 #include "conclave/registry/instance.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/health/probe_connection.h"
@@ -82,12 +83,10 @@ std::vector<BoundSocket> bound_sockets(const std::string& protocol) {
 
 std::set<std::string> listeners_at(const std::string& address) {
   const HostPort at = parse_host_port(address).value_or(HostPort{});
-  const bool is_name =
-      !at.host.contains(':') && at.host.find_first_not_of("0123456789.") != at.host.npos;
+  const bool is_name = at.host == "localhost" || !is_bindable_host(at.host);
   std::set<std::string> found;
   for (const auto& [ip, port, inode] : bound_sockets("tcp")) {
-    if (port == at.port && (is_name || ip == at.host || ip == "0.0.0.0" || ip == "::"))
-      found.insert(inode);
+    if (port == at.port && (is_name || ip == at.host || is_wildcard_host(ip))) found.insert(inode);
   }
   return found;
 }

@@ -9,13 +9,13 @@
 #include <unistd.h>
 
 #include "conclave/base/os/resources.h"
+#include "conclave/base/os/signal_mask.h"
 #include "conclave/runner/guardian/terminal.h"
 
 namespace conclave {
 
 Signals::Signals(bool with_command) : has_terminal_(with_command && open_terminal().valid()) {
-  sigset_t blocked;
-  sigemptyset(&blocked);
+  sigset_t blocked = signal_set({});
   const auto block = [&blocked](int signal) {
     if (!is_ignored(signal)) sigaddset(&blocked, signal);
   };
@@ -105,9 +105,7 @@ void StopOnSignal::listen(const Signals& signals, std::chrono::milliseconds time
 }
 
 void stop_by(int signal) {
-  sigset_t mask;
-  sigemptyset(&mask);
-  sigaddset(&mask, signal);
+  const sigset_t mask = signal_set({signal});
   ::raise(signal);
   ::pthread_sigmask(SIG_UNBLOCK, &mask, nullptr);
   ::pthread_sigmask(SIG_BLOCK, &mask, nullptr);
@@ -118,9 +116,7 @@ void die_by(int signal) {
   const rlimit none{};
   ::setrlimit(RLIMIT_CORE, &none);
   ::signal(signal, SIG_DFL);
-  sigset_t mask;
-  sigemptyset(&mask);
-  sigaddset(&mask, signal);
+  const sigset_t mask = signal_set({signal});
   ::pthread_sigmask(SIG_UNBLOCK, &mask, nullptr);
   ::kill(::getpid(), signal);
   // Reached only if the signal does not end a process by default.

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "conclave/base/os/resources.h"
+#include "conclave/base/os/signal_mask.h"
 #include "conclave/base/text/format.h"
 #include "conclave/client/grpc/process_settings.h"
 #include "conclave/runner/guardian/deadline.h"
@@ -43,9 +44,7 @@ void await_other_addressees(const signalfd_siginfo& signal) {
   const std::string sender = name_of_process(static_cast<pid_t>(signal.ssi_pid));
   if (sender != "systemd" && sender != "timeout") return;
   sleep_for(milliseconds(100), std::stop_token());
-  sigset_t same;
-  sigemptyset(&same);
-  sigaddset(&same, static_cast<int>(signal.ssi_signo));
+  const sigset_t same = signal_set({static_cast<int>(signal.ssi_signo)});
   const timespec no_wait{};
   ::sigtimedwait(&same, nullptr, &no_wait);
 }

@@ -22,6 +22,7 @@
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/host_lookups.h"
 #include "conclave/base/os/resources.h"
+#include "conclave/base/os/signal_mask.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/base/text/key_namespace.h"
@@ -90,9 +91,7 @@ Template::Data data_for(const SourceOptions& source, const std::string& text) {
 class Hangups {
  public:
   Hangups() {
-    sigset_t hangup;
-    sigemptyset(&hangup);
-    sigaddset(&hangup, SIGHUP);
+    const sigset_t hangup = signal_set({SIGHUP});
     ::pthread_sigmask(SIG_BLOCK, &hangup, nullptr);
     struct sigaction ignore {};
     ignore.sa_handler = SIG_IGN;
