@@ -86,7 +86,8 @@ TEST(TaskList, WithDamageGivesVisibleIdsOrAShortError) {
     for (const NewTask& task : *tasks) {
       EXPECT_TRUE(tasks::check_task(task));
       EXPECT_EQ(without_padding(task.id), task.id);
-      EXPECT_FALSE(task.id.starts_with('"'));
+      EXPECT_FALSE(task.id.starts_with('"') && task.id.ends_with('"'));
+      EXPECT_FALSE(task.payload.ends_with('\t'));
     }
   });
 }
@@ -108,6 +109,9 @@ TEST(TaskList, ThatIsAmbiguousIsRefusedWithItsLine) {
                                        {"a\u200bb\n", "1"},
                                        {"a\n\"b, c\"\n", "2"},
                                        {"a\u00a0b\n", "1"},
+                                       {"\"a\",1\n", "1"},
+                                       {"\"a\nb\"\n", "1"},
+                                       {"a\t1\nb\t2\t\r\n", "2"},
                                        {"```\na\n```\n", "1"},
                                        {"a\n# exported\n", "2"},
                                        {"=\"007\"\n", "1"},
@@ -134,6 +138,13 @@ TEST(TaskList, MayHaveCommasAndQuotesThatAreClear) {
         "a\t\"say \\\"b\\\"\"\n9.41\u202fAM.png\n"}) {
     EXPECT_EQ(cli::tasks_in_lines(text).value().size(), 2U) << text;
   }
+}
+
+TEST(TaskList, KeepsAQuoteThatBeginsAName) {
+  const auto tasks = cli::tasks_in_lines("\"Heroes\".mp3\t\n").value();
+  ASSERT_EQ(tasks.size(), 1U);
+  EXPECT_EQ(tasks.front().id, "\"Heroes\".mp3");
+  EXPECT_EQ(tasks.front().payload, "");
 }
 
 TEST(HostList, IsReadAsWritten) {

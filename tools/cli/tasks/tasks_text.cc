@@ -61,13 +61,24 @@ bool is_quoted_cell(std::string_view cell) {
          (std::ranges::count(cell, '"') % 2 == 1 || cell.find("\"\"", 1) != cell.npos);
 }
 
+// Whether the id may be a quoted cell or a row of them. "Heroes".mp3 is neither, because in CSV a
+// separator follows the closing quote.
+bool may_be_quoted(std::string_view id) {
+  if (id.starts_with("=\"")) return true;  // Excel's way to keep leading zeros
+  return id.starts_with('"') &&
+         (id.ends_with('"') || id.contains("\",") || id.contains("\";") || is_quoted_cell(id));
+}
+
 // Returns why the line may not give the task that the user intended, or "" if it is unambiguous.
 std::string doubt_about_task(std::string_view line, std::string_view id, bool is_first) {
   if (const auto plain = warning_about(ValueKind::exclusive_name, id, "the id"); !plain)
     return plain.error().message;
   if (id.contains("\u00a0")) return "the id has a no-break space (U+00A0)";
+  // A tab directly after the id only announces an empty payload, and changes nothing.
+  if (line.size() > id.size() + 1 && line.ends_with('\t'))
+    return "the line ends in a tab, which would become part of the payload; remove it";
   const std::string_view last_cell = line.substr(line.rfind('\t') + 1);
-  if (id.starts_with('"') || id.starts_with("=\"") || is_quoted_cell(last_cell))
+  if (may_be_quoted(id) || is_quoted_cell(last_cell))
     return "the quotes may be a spreadsheet's; remove them";
   const bool is_header = is_first && std::ranges::count(kTaskListHeaders, lower_cased(id)) > 0;
   const bool is_remark = id.starts_with("# ") || id.starts_with("```");
