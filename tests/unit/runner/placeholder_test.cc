@@ -25,6 +25,7 @@ TEST(Placeholder, AnIdWithADashMustNotBecomeAFlag) {
                                  {"rm", "{}", "--"},
                                  {"conclave", "lock", "a", "--", "rm", "{}"},
                                  {"bash", "--norc", "encode.sh", "{}"},
+                                 {"./deploy", "sh1", "-c", "{}"},
                                  {"bash", "encode.sh", "{}"}}) {
     EXPECT_TRUE(id_becomes_flag(command, "{}", "-rf")) << ::testing::PrintToString(command);
     EXPECT_FALSE(id_becomes_flag(command, "{}", "r-f"));
@@ -54,6 +55,8 @@ TEST(Placeholder, IsRefusedInsideCode) {
                                  {"python3", "-cprint('{}')"},
                                  {"flock", "--timeout", "5", "file", "-c", "echo {}"},
                                  {"perl", "-E", "say '{}'"},
+                                 {"node22", "-e", "run('{}')"},
+                                 {"docker", "run", "image", "python3.9", "-c", "{}"},
                                  {"perl", "-le", "print '{}'"}}) {
     const Result<void> checked = check_placeholder(command, "{}");
     ASSERT_FALSE(checked) << ::testing::PrintToString(command);
@@ -67,6 +70,9 @@ TEST(Placeholder, IsAllowedAsAnArgumentOfCode) {
                                  {"bash", "-e", "encode.sh", "-c", "{}"},
                                  {"gzip", "-c", "{}"},
                                  {"python3", "-mcompileall", "{}"},
+                                 {"./deploy", "node1", "--file={}"},
+                                 {"./deploy", "node1.example.org", "-e", "{}"},
+                                 {"scp", "keys/ssh2", "a", "{}"},
                                  {"python3", "-m", "gzip", "-c", "{}"},
                                  {"flock", "file", "gzip", "-c", "{}"},
                                  {"runuser", "-u", "video", "--", "gzip", "-c", "{}"}}) {

@@ -5,13 +5,14 @@
 #include <span>
 
 #include "conclave/base/text/display.h"
+#include "conclave/runner/hooks/hook_file.h"
 
 namespace conclave::runner {
 namespace {
 
 using Words = std::span<const std::string>;
 
-// Programs that run an argument as code. The names are without a version, such as the 3 of python3.
+// Programs that run an argument as code. The names have no minor version, as python3.15 has.
 struct Interpreter {
   std::string_view names;       // each between blanks
   std::string_view code_flags;  // after one of these letters, the next operand is the code
@@ -19,19 +20,24 @@ struct Interpreter {
   int leading_operands;         // such as the user of su
 };
 constexpr Interpreter kInterpreters[] = {
-    {" sh ash bash csh dash fish ksh mksh rbash tcsh yash zsh ", "c", "oO", 0},
+    {" sh ash bash csh dash fish ksh ksh93 mksh rbash tcsh yash zsh ", "c", "oO", 0},
     {" su runuser flock ", "c", "EgGsw", 1},
-    {" python ", "c", "WX", 0},
-    {" perl ruby node ", "eE", "I", 0},
+    {" python python2 python3 ", "c", "WX", 0},
+    {" perl perl5 ruby ruby2 ruby3 node ", "eE", "I", 0},
     {" ssh ", "", "BbcDEeFIiJLlmOoPpQRSWw", 1},  // It needs no flag to run code.
 };
 constexpr std::string_view kLongFlagsWithValue =
     " --rcfile --init-file --timeout --wait --conflict-exit-code --shell --group ";
 
-const Interpreter* interpreter_named(std::string_view program) {
-  program.remove_prefix(program.rfind('/') + 1);
-  const std::string name =
-      " " + std::string(program.substr(0, program.find_first_of("0123456789"))) + " ";
+// Any word may be the program of a wrapper such as nice, even of one that runs it in a container.
+// But a number ends a name such as node1 more often than a version. So it counts as a version only
+// in the first word, in a program that this host has, and in the usual names of the table.
+const Interpreter* interpreter_at(Words command, std::size_t index) {
+  const std::string& word = command[index];
+  const std::string base = word.substr(word.rfind('/') + 1);
+  std::size_t end = base.find_first_of("0123456789");
+  if (index > 0 && end != base.npos && !why_cannot_start(word).empty()) end = base.find('.', end);
+  const std::string name = " " + base.substr(0, end) + " ";
   const auto* const found = std::ranges::find_if(
       kInterpreters, [&](const Interpreter& each) { return each.names.contains(name); });
   return found != std::end(kInterpreters) ? found : nullptr;
@@ -50,7 +56,7 @@ bool has_in_code(Words arguments, const Interpreter& interpreter, std::string_vi
     } else if (word.starts_with("--")) {
       has_code_flag = has_code_flag || word == "--command" || word == "--eval";
       if (kLongFlagsWithValue.find(" " + word + " ") != word.npos) ++i;
-    } else if (interpreter.names == " python " && word.starts_with("-m")) {
+    } else if (interpreter.names.contains(" python ") && word.starts_with("-m")) {
       return false;
     } else {
       has_code_flag = has_code_flag || word.find_first_of(interpreter.code_flags) != word.npos;
@@ -104,7 +110,7 @@ bool id_becomes_flag(const std::vector<std::string>& command, std::string_view p
   bool has_shell = false;
   for (std::size_t i = 1; i < command.size(); ++i) {
     const std::string& word = command[i];
-    has_shell = has_shell || interpreter_named(command[i - 1]) == &kInterpreters[0];
+    has_shell = has_shell || interpreter_at(command, i - 1) == &kInterpreters[0];
     // An earlier "--" may belong to a wrapper, such as `conclave lock NAME --`.
     if (word.starts_with(placeholder)) return command[i - 1] != "--";
     if (has_shell && word.starts_with('-') && !word.starts_with("--") && word.contains('c')) break;
@@ -133,7 +139,7 @@ Result<void> check_placeholder(const std::vector<std::string>& command,
     return refusal("no argument of COMMAND has the placeholder " + word);
   // The interpreter may follow another program, such as nice or env.
   for (std::size_t i = 0; i < command.size(); ++i) {
-    const Interpreter* const interpreter = interpreter_named(command[i]);
+    const Interpreter* const interpreter = interpreter_at(command, i);
     const bool is_remote = interpreter && interpreter->code_flags.empty();
     if (is_remote && any_has(Words(command).first(i), "rsync")) continue;  // as in rsync -e ssh
     const auto has_in = is_remote ? has_in_remote_code : has_in_code;
