@@ -35,8 +35,13 @@ struct Restraint {
   }
 
   // The pause is long only while other workers are busy. Otherwise it would just delay the batch.
-  Duration pause_left(Instant now) const {
-    if (failures < 3) return {};
+  // A worker without others in `workers` pauses only three times, in case some are starting.
+  Duration pause_left(std::span<const KeyValue> workers, Instant now) const {
+    const bool is_alone = std::ranges::all_of(workers, [this](const KeyValue& kv) {
+      const auto worker = HolderInfo::decode(kv.value);
+      return worker && name_of_worker(*worker) == self;
+    });
+    if (failures < 3 || (failures > 5 && is_alone && now >= others_busy_until)) return {};
     const Duration longest = now < others_busy_until ? 5min : std::min<Duration>(retry_pause, 1s);
     return ended_at + std::min<Duration>(250ms * doubling(3), longest) - now;
   }

@@ -100,9 +100,9 @@ SearchResult Search::read(const TxnResult& response, std::int64_t wall_ms, Insta
   }
   if (!places.empty()) {
     if (!may_start) return {Kind::wait};
-    const auto pause = std::chrono::ceil<std::chrono::milliseconds>(restraint.pause_left(now));
-    if (reads_workers_ && pause > 0ms)
-      return {.kind = pause > 500ms ? Kind::step_back : Kind::wait, .pause = pause};
+    const auto pause = std::chrono::ceil<std::chrono::milliseconds>(
+        reads_workers_ ? restraint.pause_left(read_at(response, kWorkers).kvs, now) : 0ms);
+    if (pause > 0ms) return {.kind = pause > 500ms ? Kind::step_back : Kind::wait, .pause = pause};
     std::size_t others = std::min(places.size() - 1, hints_.group_nonces.size());
     if (limit > 0) others = std::min(others, static_cast<std::size_t>(limit - running - 1));
     return start(places.first(1 + others), state);

@@ -43,14 +43,25 @@ TEST_F(Restrained, ThePauseGrowsAndIsLongOnlyWhileAnotherWorkerIsBusy) {
   look({process("b", 1)}, /*is_busy=*/true);
   fail(2);
   for (const Duration pause : {0ms, 250ms, 500ms, 1000ms, 2000ms}) {
-    EXPECT_EQ(restraint_.pause_left(now_), pause);
+    EXPECT_EQ(restraint_.pause_left(workers_, now_), pause);
     fail(1);
   }
   fail(100);
-  EXPECT_EQ(restraint_.pause_left(now_), 5min);
-  EXPECT_EQ(restraint_.pause_left(now_ + 3s), -2s);
+  EXPECT_EQ(restraint_.pause_left(workers_, now_), 5min);
+  EXPECT_EQ(restraint_.pause_left(workers_, now_ + 3s), -2s);
   restraint_.on_end(/*has_failed=*/false, now_);
-  EXPECT_EQ(restraint_.pause_left(now_), 0s);
+  EXPECT_EQ(restraint_.pause_left(workers_, now_), 0s);
+}
+
+TEST_F(Restrained, ALoneWorkerPausesOnlyUntilOthersCouldHaveStarted) {
+  look({}, /*is_busy=*/false);
+  fail(2);
+  for (const Duration pause : {0ms, 250ms, 500ms, 1000ms, 0ms, 0ms}) {
+    EXPECT_EQ(restraint_.pause_left(workers_, now_), pause);
+    fail(1);
+  }
+  look({process("a", 2)}, /*is_busy=*/false);
+  EXPECT_EQ(restraint_.pause_left(workers_, now_), 1s);
 }
 
 TEST_F(Restrained, ARetryGoesToAnotherMachineFirstAndThenToAnotherProcess) {
