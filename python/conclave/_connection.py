@@ -382,7 +382,7 @@ class Connection(Transactions):
     def close(self) -> None:
         """Releases everything, and waits for the child process. Remaining holds count as lost.
 
-        Remaining tasks are put back, but fail if an exception is the cause of the call.
+        Remaining tasks are requeued, but fail if an exception is the cause of the call.
         """
         self._note_exception()
         self._link.close()

@@ -21,7 +21,7 @@ class Timeout(Error, TimeoutError):
 class Stopped(Error):
     """The `stop` of a wait is set. The wait has left its queue, and holds nothing.
 
-    You may raise it too. When it leaves a `with` block, a run is paused and a task is put back.
+    You may raise it too. When it leaves a `with` block, a run is paused and a task is requeued.
     """
 
 
@@ -42,7 +42,7 @@ class UnknownOutcome(Error):
 
 
 class PermissionDenied(Error):
-    """The login has failed, or the user lacks a right."""
+    """The login has failed, or the user lacks a permission."""
 
 
 class Refused(Error):

@@ -24,7 +24,7 @@ class Shard(Transactions):
 
     @property
     def held(self) -> bool:
-        """False once it is given back or lost, or the session may have expired."""
+        """False once it is released or lost, or the session may have expired."""
         is_over = self._is_given_back or self._ticket.over or self._ticket.answered
         return not is_over and self._id in self._ticket.shards
 

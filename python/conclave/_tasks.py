@@ -80,7 +80,7 @@ class Task(HeldLock, Checkpointed):
     exception fails it. Ctrl-C, a cancellation, sys.exit() with the status 0, 130 or 143,
     Stopped, Unavailable and UnknownOutcome put it back, and so does release(); see put_back().
     Dropping this object without ending the task uses the attempt, so that a task which breaks its
-    worker is set aside.
+    worker is dead-lettered.
     """
 
     _outcome = None
@@ -102,7 +102,7 @@ class Task(HeldLock, Checkpointed):
 
     @property
     def attempt(self) -> int:
-        """1 for the first. An attempt that was put back leaves its number to the next one."""
+        """1 for the first. An attempt that was requeued leaves its number to the next one."""
         return int(self._ticket.answer["attempt"])
 
     @property
@@ -124,14 +124,14 @@ class Task(HeldLock, Checkpointed):
         await self.commit_and_release_async(changes or {})
 
     async def fail_async(self, reason: str) -> None:
-        """Uses the attempt. The task is tried again after a pause, or set aside with `reason`."""
+        """Uses the attempt. The task is tried again after a pause, or dead-lettered with `reason`."""
         self._outcome, self._reason = "failed", str(reason)
         await self.release_async()
 
     async def put_back_async(self) -> None:
         """For an orderly stop: the task keeps its checkpoint and its attempt, and starts next.
 
-        A task that is put back five times in a row, each within a second of its start, goes behind
+        A task that is requeued five times in a row, each within a second of its start, goes behind
         the waiting tasks instead. That holds for all ways of putting a task back.
         """
         await self.release_async()
@@ -226,7 +226,7 @@ class TaskQueueStatus(NamedTuple):
 
     waiting: int  # for their first or a further attempt
     running: int
-    failed: int  # set aside after their last attempt, also in an earlier batch
+    failed: int  # dead-lettered after their last attempt, also in an earlier batch
     finished: int | None  # in the present batch. None: unknown, as after an add by release 0.9
     workers: int  # busy or idle
     limit: int  # 0: none

@@ -246,7 +246,7 @@ constexpr std::string_view kTasksWorkDetails =
     "It can record how far it has come with conclave checkpoint. A worker whose tasks keep failing "
     "pauses, and leaves their retries to other workers.\n"
     "\n"
-    "SIGTERM or Ctrl-C stops COMMAND and the worker, and the task is requeued (\"put back\") "
+    "SIGTERM or Ctrl-C stops COMMAND and the worker, and the task is requeued "
     "without using an attempt. If the cluster is unreachable for too long, COMMAND is terminated, "
     "no attempt is used, and the worker waits for the cluster. If COMMAND cannot be started, the "
     "worker requeues the task, and exits with status 126 or 127.\n"

@@ -222,7 +222,7 @@ class TaskLoop {
     ending.result = task_result_of(*end);
     ending.has_run = true;
     if (!ending.result.failure.empty() && is_output_closed()) {
-      exit_with(Error{Errc::io, "nobody reads the output any more; " + turn.what + " is put back"});
+      exit_with(Error{Errc::io, "nobody reads the output any more; " + turn.what + " is requeued"});
       ending.result = {.frees = false};
     }
     return ending;
