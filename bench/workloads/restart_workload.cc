@@ -16,7 +16,7 @@ Result<std::vector<Row>> run_restart(Rig& rig) {
   if (!loaded) return loaded.error();
   // Gives the server time to finish its writes in the background and to free memory.
   rig.loop().run([] { return false; }, kRestartSettle);
-  const History full = memory_of(rig.server().pid());
+  const Memory full = memory_of(rig.server().pid());
 
   rig.disconnect();
   rig.server().kill_hard();
@@ -32,7 +32,7 @@ Result<std::vector<Row>> run_restart(Rig& rig) {
     return failure("W18: " + std::to_string(keys) + " keys before the kill, " +
                    std::to_string(*found) + " after it");
   }
-  const History again = memory_of(rig.server().pid());
+  const Memory again = memory_of(rig.server().pid());
   const std::string what = readable(static_cast<double>(keys)) + " keys";
   Row restart{"W18", "start after kill -9, " + what, {}};
   restart.metrics = {{"to first read", "s", seconds, Better::lower},

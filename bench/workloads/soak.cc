@@ -110,7 +110,7 @@ class Soak {
   }
 
   void print(double seconds) {
-    const History memory = memory_of(rig_.server().pid());
+    const Memory memory = memory_of(rig_.server().pid());
     std::printf("%8.0f s  resident %7.1f MiB  anonymous %7.1f MiB  puts %9lld  put p99.9 %s µs\n",
                 seconds, memory.resident_mib, memory.anonymous_mib,
                 static_cast<long long>(puts_->acknowledged()),

@@ -229,7 +229,7 @@ Result<std::vector<Row>> run_idle_watches(Rig& rig) {
   }
   rig.loop().run([&] { return watchers.is_failed(); },
                  std::chrono::seconds(rig.parameter("w24-idle-seconds")));
-  const History memory = memory_of(rig.server().pid());
+  const Memory memory = memory_of(rig.server().pid());
 
   // One event for each watcher shows that the server has kept them all.
   PutSource source('w', 1, rig.parameter("value-bytes"), Order::ascending);
