@@ -16,7 +16,7 @@ conclave_room(runner
           policies/lock.cc policies/once.cc policies/once_text.cc policies/registration.cc policies/rollout_watch.cc
           tasks/error_pipe.cc tasks/jobs.cc tasks/placeholder.cc tasks/task_policy.cc
           supervisor/queue_text.cc supervisor/retry.cc supervisor/signals.cc supervisor/supervisor.cc
-          supervisor/outer_holds.cc supervisor/wait_machine.cc
+          supervisor/outer_holds.cc supervisor/unreachable_notice.cc supervisor/wait_machine.cc
   DEPENDS base api store client machine session lock failover once semaphore rollout registry tasks tls inspect
   LIBRARIES PkgConfig::NGHTTP2)
 conclave_optimize_barely(conclave_runner)

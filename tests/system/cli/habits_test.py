@@ -3,12 +3,14 @@ import os
 import pty
 import re
 import select
+import socket
 import subprocess
 
 from rig import BIN, Rig
 from setup_test import SetupRig
 
 RED, PLAIN = "\x1b[31m", "\x1b[0m"
+NOTICE = "; still trying"
 
 
 class Screen:
@@ -70,14 +72,36 @@ class Habits(Rig):
                      self.in_terminal(line + " -w json", 2), self.in_pipe(line, 2), self.in_terminal("status", 0)):
             self.assertNotIn("\x1b", text)
 
-    def test_an_unreachable_cluster_gets_advice(self) -> None:
+    def test_an_unreachable_cluster_is_named_while_the_command_goes_on(self) -> None:
+        silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        for port in self.port(), silent.getsockname()[1]:
+            self.endpoints = f"127.0.0.1:{port}"
+            for line in "get a", "status", "lock a -- true", "once a --every 1h -- true", "watch a":
+                screen = Screen(self)
+                process = self.launch("--command-timeout 5m --dial-timeout 5m " + line, screen.device)
+                self.until(f"the notice of {line}", lambda screen=screen: NOTICE in screen.text())
+                self.assertIn(self.endpoints, screen.text())
+                self.assertIsNone(process.poll())
+                process.kill()
+
+    def test_the_notice_comes_once_and_only_for_people(self) -> None:
         self.endpoints = f"127.0.0.1:{self.port()}"
-        self.assertIn("start a server with conclaved", self.in_terminal("get a --command-timeout 2s", 122))
+        text = self.in_terminal("get a --command-timeout 4s", 122)
+        self.assertEqual(text.count(NOTICE), 1, text)
+        self.assertIn("start a server with conclaved", text)
+        self.assertNotIn(NOTICE, self.in_pipe("get a --command-timeout 2s", 122))
+        self.assertNotIn(NOTICE, self.in_terminal("lock a --quiet --timeout 2s --command-timeout 2s -- true", 122))
 
     def test_one_dead_member_causes_no_notice(self) -> None:
         self.start_store(BIN / "conclaved")
         self.endpoints = f"127.0.0.1:{self.port()},{self.endpoints}"
         self.assertNotIn("cannot reach", self.in_terminal("lock a -- sleep 2", 0))
+
+    def test_asking_each_member_causes_no_notice(self) -> None:
+        self.start_store(BIN / "conclaved")
+        silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        self.endpoints += f",127.0.0.1:{silent.getsockname()[1]}"
+        self.assertNotIn(NOTICE, self.in_terminal("endpoint health --command-timeout 2s --dial-timeout 2s", 122))
 
     def test_a_slow_condition_before_the_first_request_causes_no_notice(self) -> None:
         self.start_store(BIN / "conclaved")

@@ -33,6 +33,7 @@
 #include "conclave/client/grpc/process_settings.h"
 #include "conclave/client/settings/variables.h"
 #include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/supervisor/unreachable_notice.h"
 
 namespace conclave::cli {
 namespace {
@@ -46,6 +47,7 @@ constexpr const char* kNoServerAdvice =
 struct Advice {
   const Arguments* command = nullptr;  // used to tell which permissions the user lacks
   std::string settings_hint;           // why the command may be asking the wrong store
+  std::shared_ptr<runner::UnreachableNotice> unreachable_notice;  // null if the user gets none
   std::atomic<bool> may_be_wrong_store = false;
   std::atomic<bool> has_said_line = false;  // since the client was set up
   std::mutex mutex;
@@ -138,6 +140,14 @@ void comment_on_connecting(const Arguments& arguments) {
         "this machine is a member, but has no client's settings; load admin.env, which your "
         "workstation has, or connect this machine with conclave setup client";
   }
+  // Report slow connections only on a terminal. Under cron, every line would become an email.
+  if (::isatty(STDERR_FILENO) != 1) return;
+  if (arguments.takes(kQuietFlag) && arguments.get(kQuietFlag)) return;
+  advice().unreachable_notice = std::make_shared<runner::UnreachableNotice>(
+      arguments.get(kEndpointsFlag), [](const std::string& line) {
+        // If the verb has already printed a line while unconnected, that line reported the outage.
+        if (!advice().has_said_line) try_to_tell("conclave: " + line);
+      });
 }
 
 int fail(const Error& error) {
@@ -243,6 +253,12 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
     options.fallback_password = typed;
   }
   advice().has_said_line = false;
+  if (const auto notice = advice().unreachable_notice) {
+    options.on_event = [notice](const ClientEvent& event) { notice->observe(event); };
+    // Other verbs may run a check or a hook first, so their timer starts at their first failure.
+    const std::string_view verb = arguments.verb->name;
+    if (verb == "lock" || verb == "semaphore" || verb == "once") notice->start_timer();
+  }
   return options;
 }
 
@@ -310,6 +326,7 @@ Result<Client> connect(const Arguments& arguments,
   auto options = client_options(arguments);
   if (!options) return options.error();
   if (other_namespace) options->key_namespace = *other_namespace;
+  if (advice().unreachable_notice) advice().unreachable_notice->start_timer();
   client::keep_grpc_until_exit();
   return Client::connect(std::move(*options));
 }

@@ -16,8 +16,9 @@ namespace conclave::cli {
 // Sets the result of unread_variables(), which fail() and say() add to errors that it may explain.
 // Call this before any thread starts.
 void explain_failures_with(std::string unread_variables);
-// After this call, fail() names the rights that `arguments` need, so these must live until the
-// process ends. To be called before any thread starts.
+// If stderr is a terminal and --quiet is not given, this enables the UnreachableNotice.
+// fail() then names the rights that `arguments` need, so these must live until the process ends.
+// To be called before any thread starts.
 void comment_on_connecting(const Arguments& arguments);
 // Prints the error on one line of stderr, and returns the corresponding exit status.
 int fail(const Error& error);
