@@ -39,7 +39,7 @@ std::string saved_tasks(Generator& make, Rows& rows) {
   std::vector<std::string> lines;
   for (std::size_t left = 1 + make.below(5); left > 0; --left) {
     const std::string id = "t" + make.text_of({"a", " ", "/", ", ", "\"", "#", "0"}, 5) + "x";
-    const std::string payload = make.text_of({"p", " ", "\t", ",", "{\"a\":1}"}, 4);
+    const std::string payload = make.text_of({"p", " ", "\tp", ",", "{\"a\":1}"}, 4);
     rows.emplace_back(id, payload);
     lines.push_back(id);
     if (!payload.empty() || make.coin()) lines.back() += "\t" + payload;
