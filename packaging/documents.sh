@@ -27,7 +27,7 @@ take README.md
 # The licences of the linked libraries: each is found by the package that owns one of its headers.
 headers=(absl/base/config.h ares.h boost/version.hpp google/protobuf/message.h grpc/grpc.h
   crypt.h jemalloc/jemalloc.h kainjow/mustache.hpp ldns/ldns.h lmdb.h nghttp2/nghttp2.h nlohmann/json.hpp openssl/ssl.h
-  jwt/jwt.hpp re2/re2.h utf8proc.h yaml-cpp/yaml.h zlib.h)
+  jwt/jwt.hpp re2/re2.h yaml-cpp/yaml.h zlib.h)
 for package in $(dpkg-query -S "${headers[@]/#//usr/include/}" | cut -d: -f1 | sort -u) libstdc++6; do
   cp -L "/usr/share/doc/$package/copyright" "$out/licenses/$package"
 done

@@ -29,7 +29,7 @@ envoy_version=1.40.2
 what=${1:-build}
 compiler=${CXX:-c++}
 libraries=(libabsl-dev libgrpc++-dev libprotobuf-dev liblmdb-dev libssl-dev libcrypt-dev libnghttp2-dev libjemalloc-dev
-  libboost-program-options-dev libldns-dev libutf8proc-dev libyaml-cpp-dev libgtest-dev libgmock-dev)
+  libboost-program-options-dev libldns-dev libyaml-cpp-dev libgtest-dev libgmock-dev)
 header_libraries=(libcpp-jwt-dev nlohmann-json3-dev libkainjow-mustache-dev)
 packages=(binutils libc6-dev ninja-build ccache pkg-config protobuf-compiler protobuf-compiler-grpc
   "${libraries[@]}" "${header_libraries[@]}")

@@ -24,7 +24,7 @@ cli_folder(locks election elect.cc election_text.cc election_verbs.cc)
 cli_folder(locks once once.cc once_text.cc)
 cli_folder(jobs semaphore queue_pace.cc checkpoint.cc semaphore.cc semaphore_flags.cc semaphore_text.cc)
 cli_folder(jobs tasks batch_progress.cc task_orders.cc task_work.cc tasks_text.cc)
-cli_folder(jobs rollout hosts_file.cc listed_zones.cc plan_flags.cc rollout_orders.cc rollout_run.cc
+cli_folder(jobs rollout hosts_file.cc plan_flags.cc rollout_orders.cc rollout_run.cc
   rollout_status.cc rollout_text.cc)
 cli_folder(jobs registry discover.cc register.cc registry_text.cc override.cc)
 cli_folder(jobs bridges dns.cc mirror.cc render.cc catalog.cc fleetlock.cc pipe.cc xds.cc)
@@ -44,7 +44,7 @@ conclave_room(cli
   SOURCES ${sources} exit_status.cc
   DEPENDS base api client session lock failover once registry semaphore rollout runner node mirror render dns xds http catalog fleetlock
           pipe inspect console setup tasks
-  LIBRARIES Boost::program_options OpenSSL::Crypto PkgConfig::UTF8PROC)
+  LIBRARIES Boost::program_options OpenSSL::Crypto)
 set_source_files_properties(exit_status.cc PROPERTIES UNITY_GROUP jobs)
 set_target_properties(conclave_cli PROPERTIES UNITY_BUILD_MODE GROUP)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")

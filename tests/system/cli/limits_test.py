@@ -77,12 +77,10 @@ class Limits(Rig):
         self.assertFalse((self.folder / "out").exists())
 
     def test_warnings_do_not_grow_with_the_input(self) -> None:
-        for line, text in ((HOSTS, "a title\n" * 5000 + "host\n" + "web1\n" * 5000),
-                           (RENDER, "".join(f"{{{{set.{number}}}}}" for number in range(5000)))):
-            self.input.write_text(text)
-            done = self.shell(line)
-            self.assertEqual(done.returncode, 0)
-            self.assertIn(done.stderr.count(b"\n"), range(10, 30))
+        self.input.write_text("".join(f"{{{{set.{number}}}}}" for number in range(5000)))
+        done = self.shell(RENDER)
+        self.assertEqual(done.returncode, 0)
+        self.assertIn(done.stderr.count(b"\n"), range(10, 30))
 
     def test_a_template_at_the_limits(self) -> None:
         for depth, size, status in (100, MIB, 0), (101, MIB, 123), (100, MIB + 1, 123):

@@ -180,12 +180,12 @@ class Reports(Candidates):
         self.do("put", "+rollout/up/s/h/a", f"token=1\nsince_ms={int(time.time() - 90000) * 1000}\n")
         self.assertRegex(self.ask("status").stdout, "more than a day.*conclave rollout retire up a")
 
-    def test_names_that_no_host_has_get_a_warning(self) -> None:
-        for text in "Accepted Keys:\nweb1\n", '"DNSHostName"\n"web1"\n', "node/web1\n", "root@web1\n", "web1:22\n":
+    def test_names_that_no_host_has_are_refused_or_get_a_warning(self) -> None:
+        self.do("rollout", "start", "up")
+        for text, status in (("Accepted Keys:\nweb1\n", 0), ('"DNSHostName"\n"web1"\n', 0), ("node/web1\n", 123),
+                             ("root@web1\n", 123), ("web1:22\n", 123)):
             (self.folder / "hosts").write_text(text)
-            self.do("rollout", "start", "up")
-            self.assertIn("will wait for a host with that id", self.order("set", "--hosts", self.folder / "hosts"))
-            self.order("delete")
+            self.assertIn("is no host name" if status else "line 1: ", self.order("set", "--hosts", self.folder / "hosts", status=status))
 
     def test_a_job_that_has_stopped_starting_is_a_problem_until_it_is_retired(self) -> None:
         self.do("once", "backup", "--every", "1h", "--", "sh", "-c", f"! {CONCLAVE} --endpoints {self.endpoints} once backup --retire")

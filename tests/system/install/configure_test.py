@@ -47,7 +47,7 @@ class Configure(Rig):
     def test_the_core_needs_nothing_that_is_built_on_it(self) -> None:
         done = self.configure("--preset", "core")
         self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertNotRegex((self.folder / "CMakeCache.txt").read_text(), "LDNS|UTF8PROC|MUSTACHE")
+        self.assertNotRegex((self.folder / "CMakeCache.txt").read_text(), "LDNS|MUSTACHE")
         rules = (self.folder / "build.ninja").read_text()
         # CMake takes the name of a room that is not built for a library of the system.
         self.assertNotIn("-lconclave_", rules)

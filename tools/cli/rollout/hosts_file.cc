@@ -1,9 +1,13 @@
 #include "conclave/cli/rollout/hosts_file.h"
 
 #include <algorithm>
+#include <clocale>
 #include <cstddef>
+#include <cwctype>
+#include <filesystem>
 #include <map>
 #include <optional>
+#include <ranges>
 #include <set>
 #include <span>
 #include <utility>
@@ -13,32 +17,22 @@
 #include "conclave/base/text/input.h"
 #include "conclave/base/text/input_limits.h"
 #include "conclave/base/text/letter_case.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/base/text/saved_text.h"
 #include "conclave/base/text/split.h"
+#include "conclave/base/text/text.h"
+#include "conclave/base/text/url.h"
 #include "conclave/base/text/utf8.h"
-#include "conclave/cli/rollout/listed_zones.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave::cli {
 namespace {
 
 constexpr std::string_view kHostHeadings[] = {"host", "hosts", "hostname", "hostnames", "hostid"};
-// These headings count only if none of kHostHeadings is present. They could also be host names.
-constexpr std::string_view kVagueHostHeadings[] = {"name",     "names",   "id",         "fqdn",
-                                                   "server",   "servers", "servername", "machine",
-                                                   "machines", "node",    "nodes",      "nodename"};
-constexpr std::string_view kZoneHeadings[] = {"zone", "zones", "zonename", "az",
-                                              "availabilityzone"};
-// Headings that might, but need not, mean the zones that --zone-limit counts.
-constexpr std::string_view kVagueZoneHeadings[] = {
-    "rack",    "racks",         "rackid",     "rackname",  "cabinet", "room",
-    "dc",      "site",          "location",   "region",    "pod",     "cell",
-    "chassis", "failuredomain", "datacenter", "datacentre"};
-// Headings of other columns that tools commonly print beside host names.
-constexpr std::string_view kOtherHeadings[] = {
-    "status", "state", "role",   "roles", "age",   "version", "ip",    "address", "ipaddress",
-    "port",   "type",  "uptime", "os",    "owner", "note",    "notes", "comment", "env"};
-constexpr int kWarningsOfAKindMax = 10;
+constexpr std::string_view kZoneHeadings[] = {"zone", "zones", "availabilityzone"};
+// A first row that has one of these cells is a header that lacks the column host.
+constexpr std::string_view kOtherHeadings[] = {"name", "id",   "server", "node", "machine",
+                                               "fqdn", "zone", "host",   "hosts"};
 constexpr std::string_view kListSeparators = ",;\t ";
 
 using HostCells = std::vector<std::string>;
@@ -47,7 +41,6 @@ using HostCells = std::vector<std::string>;
 struct HostsLayout {
   std::string_view separators = kListSeparators;
   HostCells header{};
-  std::string_view header_text{};
   std::size_t header_line = 0;
   std::size_t host_column = 0;
   std::optional<std::size_t> zone_column = 1;
@@ -99,19 +92,6 @@ std::optional<std::size_t> inventory_variable_size(std::string_view text) {
   return quote == '\0' ? std::optional(at) : std::nullopt;
 }
 
-// An inventory's comment may begin with a semicolon. But ";host;zone" is a row of a table whose
-// first column is empty.
-bool begins_inventory_comment(std::string_view text) {
-  if (!text.starts_with(';')) return false;
-  std::string_view line = take_until(text, '\n');
-  int cells = 0;
-  while (!line.empty()) {
-    const std::string_view cell = take_until(line, ';');
-    if (!cell.empty() && !cell.starts_with(' ')) ++cells;
-  }
-  return cells < 2;
-}
-
 // Removes one row from the start of `text`, and returns its cells without the empty ones at its
 // end. A quoted cell may span lines. Returns nothing if a quote is not closed.
 std::optional<HostCells> take_hosts_row(std::string_view& text, const HostsLayout& layout) {
@@ -124,7 +104,8 @@ std::optional<HostCells> take_hosts_row(std::string_view& text, const HostsLayou
   bool follows_blank = false;
   for (skip_blanks(); !text.empty() && text.front() != '\n'; skip_blanks()) {
     if (text.front() == '#' && (is_list || cells.empty())) break;
-    if (cells.empty() && layout.separators != ";" && begins_inventory_comment(text)) break;
+    // An inventory's comment may begin with a semicolon.
+    if (cells.empty() && layout.separators != ";" && text.front() == ';') break;
     const std::optional<std::size_t> variable =
         is_list && follows_blank ? inventory_variable_size(text) : 0;
     if (!variable) return std::nullopt;
@@ -149,298 +130,184 @@ std::optional<HostCells> take_hosts_row(std::string_view& text, const HostsLayou
   }
   take_until(text, '\n');
   while (!cells.empty() && cells.back().empty()) cells.pop_back();
-  // A spreadsheet quotes a comment that has a comma.
-  if (!cells.empty() && cells.front().starts_with('#')) cells.clear();
+  // A spreadsheet quotes a comment that has a comma, and may name its separator in a first line.
+  if (!cells.empty() && (cells[0].starts_with('#') || cells[0].starts_with("sep="))) cells.clear();
   return cells;
-}
-
-bool is_one_of(const std::string& cell, std::span<const std::string_view> headings) {
-  std::string heading = lower_cased(cell);
-  std::erase_if(heading, [](char c) { return c == ' ' || c == '_' || c == '-' || c == ':'; });
-  return std::ranges::contains(headings, heading);
 }
 
 std::vector<std::size_t> columns_headed(const HostCells& header,
                                         std::span<const std::string_view> headings) {
   std::vector<std::size_t> columns;
   for (std::size_t column = 0; column < header.size(); ++column) {
-    if (is_one_of(header[column], headings)) columns.push_back(column);
+    std::string heading = lower_cased(header[column]);
+    std::erase_if(heading, [](char c) { return c == ' ' || c == '_' || c == '-'; });
+    if (std::ranges::contains(headings, heading)) columns.push_back(column);
   }
   return columns;
 }
 
-// Returns the layout if `line` is a header. kVagueHostHeadings count only if `at_top` is true.
-Result<std::optional<HostsLayout>> as_hosts_header(std::string_view line, std::size_t number,
-                                                   bool at_top) {
-  for (const std::string_view separators :
-       {std::string_view(","), std::string_view(";"), std::string_view("\t"), kListSeparators}) {
-    HostsLayout layout{.separators = separators, .header_text = line, .header_line = number};
-    std::string_view rest = line;
-    layout.header = take_hosts_row(rest, layout).value_or(HostCells());
-    std::vector<std::size_t> hosts = columns_headed(layout.header, kHostHeadings);
-    if (hosts.empty() && at_top) hosts = columns_headed(layout.header, kVagueHostHeadings);
-    const std::vector<std::size_t> zones = columns_headed(layout.header, kZoneHeadings);
-    // A title such as "Our hosts" is no header.
-    const auto is_heading = [](const std::string& cell) {
-      return is_one_of(cell, kOtherHeadings) || is_one_of(cell, kVagueZoneHeadings);
-    };
-    const bool has_only_headings =
-        at_top && layout.header.size() > 1 &&
-        std::ranges::count_if(layout.header, is_heading) + 1 == std::ssize(layout.header);
-    const bool is_prose = separators == kListSeparators && zones.empty() && !has_only_headings;
-    if (hosts.empty() || is_prose) continue;
-    for (const std::vector<std::size_t>& columns : {hosts, zones}) {
-      if (columns.size() < 2) continue;
-      return wrong_hosts_line(number, formatted("the columns {} and {} could both be meant; name "
-                                                "only one column host, and only one zone",
-                                                shown_cell(layout.header[columns[0]]),
-                                                shown_cell(layout.header[columns[1]])));
-    }
-    layout.host_column = hosts.front();
-    layout.zone_column = zones.empty() ? std::nullopt : std::optional(zones.front());
-    return std::optional(std::move(layout));
-  }
-  return std::optional<HostsLayout>();
-}
-
-// Looks for a header. If there is one, it removes the header and the titles above it from `text`.
-Result<HostsLayout> take_hosts_header(std::string_view& text, std::vector<std::string>& warnings) {
-  std::vector<std::string> titles;
-  std::size_t first_name_line = 0;
+// Returns the layout that the header gives, and removes the lines up to the header from `text`.
+Result<HostsLayout> take_hosts_header(std::string_view& text) {
+  std::size_t first_row = 0;
   std::string_view rest = text;
   for (std::size_t number = 1; !rest.empty(); ++number) {
-    if (text.size() - rest.size() > kParsedBytesMax) break;  // this search is slow
     const std::string_view line = take_until(rest, '\n');
-    std::string_view copy = line;
-    const HostCells words = take_hosts_row(copy, {}).value_or(HostCells{"\""});
-    if (words.empty() || line.starts_with("sep=")) continue;
-    const bool at_top = titles.empty() && first_name_line == 0;
-    // A variable such as roles=db,host must not pass for a heading.
-    const bool has_variable = words.size() > 1 && words[1].find('=') != std::string::npos;
-    Result<std::optional<HostsLayout>> header =
-        as_hosts_header(has_variable ? "" : line, number, at_top);
-    if (!header) return header.error();
-    std::optional<HostsLayout>& layout = *header;
-    if (layout && first_name_line != 0) {
-      return wrong_hosts_line(first_name_line, "this line is above the header in line " +
-                                                   std::to_string(number) +
-                                                   "; move it down, or begin it with #");
-    }
-    if (layout) {
-      warnings = std::move(titles);
+    // An inventory's variable, such as roles=db,host, must not pass for a heading.
+    const bool may_be_header = lower_cased(line).contains("host") && !line.contains('=');
+    for (const std::string_view separators : {",", ";", "\t", kListSeparators.data()}) {
+      if (!may_be_header) break;
+      std::string_view row = line;
+      HostsLayout layout{.separators = separators, .header_line = number};
+      layout.header = take_hosts_row(row, layout).value_or(HostCells());
+      const std::vector<std::size_t> hosts = columns_headed(layout.header, kHostHeadings);
+      const std::vector<std::size_t> zones = columns_headed(layout.header, kZoneHeadings);
+      // Neither the title "Our hosts" nor the comment "; hosts" is a header.
+      const bool needs_zone = separators == kListSeparators || line.starts_with(';');
+      if (hosts.empty() || (needs_zone && zones.empty())) continue;
+      if (hosts.size() > 1 || zones.size() > 1) {
+        return wrong_hosts_line(number, "name only one column host, and only one zone");
+      }
+      if (first_row != 0) {
+        return wrong_hosts_line(first_row, formatted("this line is above the header in line {}; "
+                                                     "move it down, or begin it with #",
+                                                     number));
+      }
+      layout.host_column = hosts.front();
+      layout.zone_column = zones.empty() ? std::nullopt : std::optional(zones.front());
       text = rest;
-      return *std::move(layout);
+      return layout;
     }
-    if (without_padding(line).find(' ') != std::string_view::npos) {
-      if (std::ssize(titles) < kWarningsOfAKindMax)
-        titles.push_back(at_hosts_line(number, "this line is above the header, and is ignored"));
-    } else if (first_name_line == 0) {
-      first_name_line = number;
-    }
+    std::string_view row = line;
+    if (first_row == 0 && take_hosts_row(row, {}) != HostCells()) first_row = number;
   }
   return HostsLayout{};
 }
 
-// "web1 ansible_host=10.0.0.1 zone=a" becomes "web1 a". If no variable names the zone, returns the
-// ignored variables. Exception: a single custom variable, as in "web1 switch=3", is kept unchanged
-// as the zone.
-HostCells drop_inventory_variables(HostCells& cells) {
-  const auto is_variable = [](const std::string& cell) {
-    const std::size_t equals = cell.find('=');
-    return equals != 0 && equals != std::string::npos;
-  };
-  if (cells.size() < 2 || !std::all_of(cells.begin() + 1, cells.end(), is_variable)) return {};
-  HostCells variables(cells.begin() + 1, cells.end());
-  cells.resize(1);
-  for (const auto headings : {std::span<const std::string_view>(kZoneHeadings),
-                              std::span<const std::string_view>(kVagueZoneHeadings)}) {
-    std::vector<std::string_view> values;
-    for (std::string_view variable : variables) {
-      if (is_one_of(std::string(take_until(variable, '=')), headings)) values.push_back(variable);
+// Turns the inventory's row "web1 ansible_host=10.0.0.1 zone=a" into "web1 a". If no variable is
+// named zone, returns one of the user's own variables, which may have been meant as the zone.
+std::string drop_inventory_variables(HostCells& cells) {
+  const auto is_variable = [](const std::string& cell) { return cell.contains('='); };
+  if (cells.size() < 2 || !std::all_of(cells.begin() + 1, cells.end(), is_variable)) return "";
+  std::string ignored;
+  for (const std::string& cell : std::exchange(cells, {cells.front()}) | std::views::drop(1)) {
+    if (lower_cased(cell).starts_with("zone=")) {
+      cells.push_back(cell.substr(cell.find('=') + 1));
+      std::erase_if(cells.back(), [](char c) { return c == '"' || c == '\''; });
+    } else if (!cell.starts_with("ansible_")) {
+      ignored = cell;
     }
-    if (values.size() != 1) continue;
-    std::erase_if(cells.emplace_back(values.front()), [](char c) { return c == '"' || c == '\''; });
-    return {};
   }
-  if (variables.size() > 1 || variables.front().starts_with("ansible_")) return variables;
-  cells.push_back(variables.front());
-  return {};
+  return cells.size() == 1 ? ignored : "";
 }
 
-// Warns about an ignored custom variable, because it might have been meant as the zone.
-void warn_of_variables(const HostCells& ignored, std::size_t line, HostsFile& file) {
-  const auto own = std::ranges::find_if(
-      ignored, [](const std::string& variable) { return !variable.starts_with("ansible_"); });
-  if (own == ignored.end() || !file.doubt_about_zones.empty()) return;
-  file.doubt_about_zones = at_hosts_line(
-      line, shown_cell(*own) + " is ignored, so the host has no zone; name one variable zone");
-}
-
-// Detects group, label and total rows. Returns why the row is no host, or "" if it may be one.
-std::string why_no_host(const HostCells& cells, const HostsFile::Host& host,
-                        const std::vector<HostsFile::Host>& above) {
-  constexpr std::string_view kSumLabels[] = {"total", "totals", "grandtotal", "sum", "count"};
-  const auto is_number = [](const std::string& cell) {
-    return !cell.empty() && cell.find_first_not_of("0123456789") == std::string::npos;
-  };
-  const std::string& id = host.id;
-  if (id.starts_with('[') && id.ends_with(']')) {
-    return "is a group of an Ansible inventory; list only the hosts, one on each line";
-  }
-  // An IPv6 address may end in two colons.
-  if (id.ends_with(':') && !id.ends_with("::")) {
-    return "is a label, as in YAML; list only the hosts, one on each line";
-  }
-  const bool is_count = id.starts_with('(') || (cells.size() > 1 && cells[1].starts_with('(') &&
-                                                is_one_of(id, kHostHeadings));
-  // A host may be named "count", and zones may be numbers. Earlier rows show if they are.
-  const auto has_real_zone = [&] {
-    if (!is_number(host.zone)) return !host.zone.empty();
-    return host.zone != std::to_string(above.size()) &&
-           std::ranges::all_of(std::span(above).first(std::min<std::size_t>(above.size(), 100)),
-                               is_number, &HostsFile::Host::zone);
-  };
-  if (is_count ||
-      (is_one_of(id, kSumLabels) && std::ranges::any_of(cells, is_number) && !has_real_zone())) {
-    return "begins a count, and is no host; remove this line";
-  }
-  return "";
-}
-
-Result<HostsFile::Host, std::string> host_in_row(const HostCells& cells, const HostsLayout& layout,
-                                                 const std::vector<HostsFile::Host>& above) {
-  if (layout.header.empty() && cells.size() > 2) {
+Result<HostsFile::Host, std::string> host_in_row(const HostCells& cells,
+                                                 const HostsLayout& layout) {
+  const bool has_header = !layout.header.empty();
+  if (!has_header && cells.size() > 2) {
     return std::string(
-        "this line has more than a host and a zone; write one host on each line, or add a header "
-        "that names the columns host and zone");
+        "this line has more than a host and a zone; write one host on each line, begin a title "
+        "with #, or add a header that names the columns host and zone");
   }
-  if (!layout.header.empty() && cells.size() > layout.header.size()) {
-    return formatted("this line has more columns than the header in line {}", layout.header_line);
+  // If blanks separate the columns, an empty cell leaves no trace, and the next cells move left.
+  const bool may_have_moved = layout.separators == kListSeparators && cells.size() > 1;
+  if (has_header && cells.size() != layout.header.size() &&
+      (may_have_moved || cells.size() > layout.header.size())) {
+    return formatted("this line has {} columns, but the header in line {} has {}", cells.size(),
+                     layout.header_line, layout.header.size());
   }
   const auto cell = [&cells](std::size_t column) {
     return column < cells.size() ? cells[column] : std::string();
   };
   HostsFile::Host host{cell(layout.host_column), cell(layout.zone_column.value_or(cells.size()))};
-  if (const std::string why = why_no_host(cells, host, above); !why.empty()) {
-    return shown_cell(host.id) + " " + why;
-  }
   Result<void> good = session::check_part("the host's name", host.id);
   if (good && !host.zone.empty()) good = session::check_part("the zone", host.zone);
   if (!good) return good.error().message;
   if (!is_utf8(host.id) || !is_utf8(host.zone)) {
     return std::string("this line is not UTF-8; save the file as CSV in UTF-8");
   }
-  const auto is_inside = [&host](const InvisibleCharacter& each) {
-    return host.id.contains(each.bytes);
-  };
-  if (host.id.find_first_of(",;\"'|=*[]{}#") != std::string::npos || host.id.starts_with('-') ||
-      std::ranges::any_of(kInvisibleCharacters, is_inside)) {
-    return shown_cell(host.id) + " is not the name of one host";
+  if (host.id.find_first_of(" ,;\"'`|=*()[]{}<>#") != std::string::npos ||
+      host.id.starts_with('-') || !invisible_character_in(host.id).empty()) {
+    return shown_cell(host.id) + " is not the name of one host; list only hosts, one on each line";
+  }
+  // --id takes any text, but only a header shows that root@web1 or web1:22 is meant as an id.
+  if (!has_header && !is_alphanumeric_or(host.id, "._-") && !is_bindable_host(host.id)) {
+    return shown_cell(host.id) + " is no host name; if it is a host's --id, add the header host";
   }
   return host;
 }
 
-// A heading is a plain word. So the first line stands out as a header if it has only such words,
-// no other host has its zone, and the names of all other hosts have a digit or a dot.
-bool may_begin_with_header(const std::vector<HostsFile::Host>& hosts) {
-  const auto is_word = [](const std::string& text) {
-    return text.find_first_of("0123456789.") == std::string::npos;
-  };
-  const HostsFile::Host& first = hosts.front();
-  return !first.zone.empty() && is_word(first.id) && is_word(first.zone) &&
-         std::ranges::none_of(std::span(hosts).subspan(1), [&](const HostsFile::Host& host) {
-           return is_word(host.id) || host.zone == first.zone;
-         });
+// Returns a zone's letters and numbers, so that "rack-1", "Rack 1" and "RACK_01" are equal.
+std::wstring zone_without_spelling(const std::string& zone) {
+  static const locale_t unicode = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
+  static const locale_t locale = unicode ? unicode : ::newlocale(LC_CTYPE_MASK, "C", nullptr);
+  std::wstring plain;
+  bool is_in_number = false;
+  for (const wint_t c : std::filesystem::path(zone).wstring()) {
+    const bool is_digit = c >= '0' && c <= '9';
+    // The mark keeps "1-11" apart from "11-1".
+    if (!std::exchange(is_in_number, is_digit) && is_digit) plain += '-';
+    if (::iswpunct_l(c, locale) != 0 || ::iswspace_l(c, locale) != 0) continue;
+    if (c != '0' || !plain.ends_with('-')) plain += static_cast<wchar_t>(::towlower_l(c, locale));
+  }
+  return plain;
 }
 
-// Whether two names differ only in their digits, like web1 and web12.
-bool are_numbered_alike(std::string one, std::string other) {
-  const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
-  std::erase_if(one, is_digit);
-  std::erase_if(other, is_digit);
-  return one == other;
-}
-
-// Without a header, a second column might also hold more hosts, or their addresses.
-Result<void> check_unnamed_zones(HostsFile& file, const std::vector<std::size_t>& lines) {
-  // "az" might also be the name of a zone.
-  for (const std::string& cell : {file.hosts.front().id, file.hosts.front().zone}) {
-    if (cell.size() > 2 && is_one_of(cell, kZoneHeadings)) {
-      return wrong_hosts_line(lines.front(), "this line is a header, but no column is named host");
-    }
-  }
-  std::set<std::string_view> ids;
-  for (const HostsFile::Host& host : file.hosts) ids.insert(host.id);
-  std::optional<std::size_t> doubtful;  // the first host whose zone looks like another host
-  for (std::size_t i = 0; i < file.hosts.size(); ++i) {
-    const std::string& zone = file.hosts[i].zone;
-    if (zone.empty()) continue;
-    const auto is_address = [](const std::string& text) {
-      return std::ranges::count(text, '.') == 3 &&
-             text.find_first_not_of("0123456789.") == std::string::npos;
-    };
-    if (ids.size() == 1 || ids.contains(zone) || is_address(zone) || is_address(file.hosts[i].id)) {
-      return wrong_hosts_line(lines[i], shown_cell(zone) +
-                                            " may be a zone or a host; write one host on each "
-                                            "line, or add the header host,zone");
-    }
-    if (!doubtful && are_numbered_alike(zone, file.hosts[i].id)) doubtful = i;
-  }
-  const HostsFile::Host& first = file.hosts.front();
-  if (doubtful) {
-    file.warnings.push_back(at_hosts_line(
-        lines[*doubtful],
-        shown_cell(file.hosts[*doubtful].zone) + " looks like a host, but is read as a zone"));
-  } else if (may_begin_with_header(file.hosts) &&
-             (is_one_of(first.zone, kHostHeadings) || is_one_of(first.zone, kVagueHostHeadings))) {
-    return wrong_hosts_line(lines.front(), "this line looks like a title; begin it with #");
-  } else if (may_begin_with_header(file.hosts)) {
-    file.warnings.push_back(at_hosts_line(
-        lines.front(), shown_cell(file.hosts.front().id) +
-                           " is read as a host; if this line is a header, change it to host,zone"));
+// Two spellings of one zone would let two of its hosts upgrade at once under --zone-limit 1.
+Result<void> check_zones(const HostsFile& file, const std::vector<std::size_t>& lines) {
+  std::map<std::wstring, std::size_t> first_hosts;
+  for (const auto& [i, host] : std::views::enumerate(file.hosts)) {
+    if (host.zone.empty()) continue;
+    const auto [name, first] = *first_hosts.emplace(zone_without_spelling(host.zone), i).first;
+    if (!name.empty() && host.zone == file.hosts[first].zone) continue;
+    const std::string why = name.empty()
+                                ? "has no letter or digit; name the zone, or leave it out"
+                                : formatted("is another spelling of {} in line {}; choose one",
+                                            shown_cell(file.hosts[first].zone), lines[first]);
+    return wrong_hosts_line(lines[i], formatted("the zone {} {}", shown_cell(host.zone), why));
   }
   return {};
 }
 
-// A column such as "site" may be no zone at all, and the hosts may name their own with --zone.
-void warn_of_hosts_header(const HostsLayout& layout, HostsFile& file) {
-  if (layout.header.size() > 1 && !layout.zone_column) {
-    std::string text = "no column is named zone, so the hosts have no zones";
-    if (const auto vague = columns_headed(layout.header, kVagueZoneHeadings); !vague.empty()) {
-      text += "; for --zone-limit to count " + shown_cell(layout.header[vague[0]]) +
-              ", rename that column to zone";
+// Without a header, the second column might also hold further hosts or their addresses.
+Result<void> check_unnamed_column(HostsFile& file, const std::vector<std::size_t>& lines) {
+  constexpr std::size_t kHostsForPattern = 4;
+  const std::set<std::string_view> ids(std::from_range,
+                                       file.hosts | std::views::transform(&HostsFile::Host::id));
+  std::set<std::string_view> zones;
+  for (const auto& [host, line] : std::views::zip(file.hosts, lines)) {
+    if (host.zone.empty()) continue;
+    zones.insert(host.zone);
+    if (ids.size() == 1 || ids.contains(host.zone) || is_bindable_host(host.zone) ||
+        is_bindable_host(host.id)) {
+      return wrong_hosts_line(line, shown_cell(host.zone) +
+                                        " may be a zone or a host; write one host on each line, "
+                                        "or add the header host,zone");
     }
-    file.doubt_about_zones =
-        at_hosts_line(layout.header_line,
-                      text + "; if the hosts give their own --zone, add an empty column zone");
-  } else if (layout.header.size() == 1 && columns_headed(layout.header, kHostHeadings).empty()) {
-    file.warnings.push_back(at_hosts_line(
-        layout.header_line, shown_cell(layout.header[0]) + " is read as a header, not as a host"));
   }
+  if (zones.size() == ids.size() && zones.size() >= kHostsForPattern) {
+    file.doubt_about_zones = at_hosts_line(
+        lines.front(), "no two hosts share a zone; if that is right, add the header host,zone");
+  }
+  return {};
 }
 
-// If blanks separate the columns, an empty cell leaves no trace, and the cells after it move left.
-// The last cell has not moved if it stands right below its heading.
-bool may_have_shifted(std::string_view row, const HostCells& cells, const HostsLayout& layout) {
-  return layout.separators == kListSeparators && layout.zone_column && cells.size() > 1 &&
-         cells.size() <= *layout.zone_column &&
-         row.rfind(cells.back()) != layout.header_text.find(layout.header[cells.size() - 1]);
-}
-
-// Returns a warning for an odd host name, or "". It is no error, because --id takes any text.
-std::string doubt_about_name(const HostsFile::Host& host, bool is_first_line) {
-  const std::string id = lower_cased(host.id);
-  const bool is_ipv6 = std::ranges::count(id, ':') > 1 &&
-                       id.find_first_not_of("0123456789abcdef:.") == std::string::npos;
-  const bool is_name =
-      id.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789._-") == std::string::npos &&
-      !id.starts_with('.') && !id.contains("..");
-  if (!is_name && !is_ipv6) return "cannot be a host name";
-  const bool is_heading =
-      is_first_line && host.zone.empty() && id.find_first_of("0123456789") == std::string::npos &&
-      (id.ends_with("name") || id.ends_with("names") || id.ends_with("address") ||
-       id.ends_with("_id") || host.id.ends_with("Id") || id == "computer" || id == "instance");
-  return is_heading || host.zone.ends_with(':') ? "looks like a heading" : "";
+// A title, a header with other names, or a total would be read as a host that never asks. Such a
+// row is a plain word at the top, or a word with a number at the bottom. Returns a warning for it,
+// if no other host's name is a plain word, and no other host has its zone.
+std::string warning_about_odd_row(const std::vector<HostsFile::Host>& hosts,
+                                  const std::vector<std::size_t>& lines, bool has_header) {
+  const auto is_word = [](const HostsFile::Host& host) {
+    return host.id.find_first_of("0123456789.:") == std::string::npos;
+  };
+  if (hosts.size() < 2 || std::ranges::count_if(hosts, is_word) != 1) return "";
+  const bool is_top = !has_header && is_word(hosts.front());
+  const HostsFile::Host& odd = is_top ? hosts.front() : hosts.back();
+  if (!is_top && !(is_word(odd) && parse_integer<std::uint64_t>(odd.zone))) return "";
+  if (!odd.zone.empty() && std::ranges::count(hosts, odd.zone, &HostsFile::Host::zone) > 1)
+    return "";
+  return at_hosts_line(
+      is_top ? lines.front() : lines.back(),
+      shown_cell(odd.id) + " is read as a host; if it is none, begin this line with #");
 }
 
 }  // namespace
@@ -453,14 +320,18 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
   if (const Result<void> known = check_encoding(whole); !known) return known.error();
   if (const Result<void> fits = check_line_limits(whole); !fits) return fits.error();
   std::string_view text = whole;
-  HostsFile file;
-  const Result<HostsLayout> layout = take_hosts_header(text, file.warnings);
+  const Result<HostsLayout> layout = take_hosts_header(text);
   if (!layout) return layout.error();
-  warn_of_hosts_header(*layout, file);
-
-  int doubts = 0;
-  int repeats = 0;
-  ZoneColumn zone_column{.has_heading = !layout->header.empty()};
+  const bool has_header = !layout->header.empty();
+  HostsFile file;
+  const auto doubt = [&file](std::size_t line, const std::string& why) {
+    if (file.doubt_about_zones.empty()) file.doubt_about_zones = at_hosts_line(line, why);
+  };
+  if (layout->header.size() > 1 && !layout->zone_column) {
+    doubt(layout->header_line,
+          "no column is named zone; if one holds the zones, rename that column to zone; if the "
+          "hosts give their own --zone, add an empty column zone");
+  }
   std::vector<std::size_t> lines;             // of each host
   std::map<std::string, std::size_t> places;  // of each host, by its name without capitals
   for (std::size_t next_line = layout->header_line + 1; !text.empty();) {
@@ -472,43 +343,42 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
     next_line += static_cast<std::size_t>(std::ranges::count(row, '\n'));
     // Concatenated files repeat the header.
     if (cells->empty() || *cells == layout->header) continue;
-    if (layout->header.empty()) warn_of_variables(drop_inventory_variables(*cells), line, file);
-    if (may_have_shifted(row, *cells, *layout) && file.doubt_about_zones.empty()) {
-      file.doubt_about_zones = at_hosts_line(
-          line,
-          "this line has fewer columns than the header, so its zone is unclear; separate "
-          "the columns with commas");
+    if (!has_header && lines.empty() && !columns_headed(*cells, kOtherHeadings).empty()) {
+      return wrong_hosts_line(line,
+                              "this line looks like a header; name its columns host and zone, or "
+                              "add that header above it");
     }
-    Result<HostsFile::Host, std::string> host = host_in_row(*cells, *layout, file.hosts);
+    if (const std::string ignored = has_header ? "" : drop_inventory_variables(*cells);
+        !ignored.empty()) {
+      doubt(line, shown_cell(ignored) +
+                      " is ignored, so the host has no zone; add zone=NAME, or zone= if it gives "
+                      "its own --zone");
+    }
+    const Result<HostsFile::Host, std::string> host = host_in_row(*cells, *layout);
     if (!host) return wrong_hosts_line(line, host.error());
-    if (host->zone.empty() && row.find_first_of(",;\t") == std::string_view::npos) {
-      zone_column.lacks_cells = true;
+    // In a table, an empty cell often stands for the value above it.
+    if (host->zone.empty() && !lines.empty() && !file.hosts.back().zone.empty() &&
+        row.find_first_of(",;\t") < row.find_first_of("#=")) {
+      doubt(line, shown_cell(host->id) +
+                      " has no zone, unlike the line above; give each host its zone, or list the "
+                      "hosts without one first");
     }
-    const std::string doubt = doubt_about_name(*host, file.hosts.empty() && layout->header.empty());
-    if (!doubt.empty() && doubts++ < kWarningsOfAKindMax) {
-      file.warnings.push_back(
-          at_hosts_line(line, formatted("{} {}, but the rollout will wait for a host with that id",
-                                        shown_cell(host->id), doubt)));
-    }
-    const auto [place, is_new] = places.emplace(lower_cased(host->id), file.hosts.size());
+    const auto [place, is_new] = places.emplace(lower_cased(host->id), lines.size());
     if (is_new) {
-      file.hosts.push_back(*std::move(host));
+      file.hosts.push_back(*host);
       lines.push_back(line);
-      continue;
+    } else if (const HostsFile::Host& first = file.hosts[place->second]; first != *host) {
+      return wrong_hosts_line(
+          line,
+          formatted("{} is also in line {}, with {}", shown_cell(host->id), lines[place->second],
+                    first.id != host->id ? "other capitals" : "another zone"));
     }
-    const HostsFile::Host& first = file.hosts[place->second];
-    const std::string again =
-        formatted("{} is also in line {}", shown_cell(host->id), lines[place->second]);
-    if (first.id != host->id) return wrong_hosts_line(line, again + ", with other capitals");
-    if (first.zone != host->zone) return wrong_hosts_line(line, again + ", with another zone");
-    if (repeats++ < kWarningsOfAKindMax)
-      file.warnings.push_back(at_hosts_line(line, again + ", and counts once"));
   }
   if (file.hosts.empty()) return Error{Errc::invalid_argument, "the file lists no host"};
-  if (layout->header.empty()) {
-    if (Result<void> clear = check_unnamed_zones(file, lines); !clear) return clear.error();
-  }
-  check_zones(file, lines, zone_column);
+  Result<void> good = check_zones(file, lines);
+  if (good && !has_header) good = check_unnamed_column(file, lines);
+  if (!good) return good.error();
+  file.warning = warning_about_odd_row(file.hosts, lines, has_header);
   return file;
 }
 

@@ -12,8 +12,8 @@ namespace conclave::cli {
 struct HostsFile {
   using Host = RolloutPlan::Host;  // a host's id and zone; the zone is empty if the file gives none
 
-  std::vector<Host> hosts{};            // the hosts in file order: at least one, with unique ids
-  std::vector<std::string> warnings{};  // messages for the user, each beginning with "line N: "
+  std::vector<Host> hosts{};  // the hosts in file order: at least one, with unique ids
+  std::string warning{};      // names a row that may be no host ("line N: ..."), or is empty
   // Explains why the zones may have been misread ("line N: ..."), or is empty. Wrong zones matter
   // only with --zone-limit, so the caller decides whether this is an error or a warning.
   std::string doubt_about_zones{};
@@ -25,7 +25,7 @@ struct HostsFile {
 // - an Ansible inventory without groups, in which the variable `zone` gives a host's zone.
 // Commas, semicolons or tabs separate columns, and in a list so do blanks. `#` begins a comment.
 //
-// If the file is ambiguous, this function fails with invalid_argument. The message begins with
+// Any other row, and two spellings of one zone, fail with invalid_argument. The message begins with
 // "line N: " if one line is the cause. The caller adds the name of the file.
 Result<HostsFile> parse_hosts_file(std::string_view bytes);
 

@@ -120,8 +120,7 @@ Result<std::vector<RolloutPlan::Host>> plan_hosts(HostsRemarks& remarks, const A
   if (!bytes) return usage_error("--hosts: " + bytes.error().message);
   const Result<HostsFile> file = parse_hosts_file(*bytes);
   if (!file) return usage_error(path + ": " + file.error().message);
-  for (const std::string& warning : file->warnings)
-    remarks.warnings.push_back(std::string(path).append(": ").append(warning));
+  if (!file->warning.empty()) remarks.warning = path + ": " + file->warning;
   if (!file->doubt_about_zones.empty()) remarks.doubt = path + ": " + file->doubt_about_zones;
   return file->hosts;
 }

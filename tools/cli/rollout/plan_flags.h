@@ -2,7 +2,6 @@
 
 #include <array>
 #include <string>
-#include <vector>
 
 #include "conclave/base/result.h"
 #include "conclave/cli/args/parse.h"
@@ -72,9 +71,9 @@ inline constexpr auto kRolloutSetFlags = [] {
   return flags;
 }();
 
-// Holds HostsFile's `warnings` and `doubt_about_zones`, each prefixed with the --hosts file's name.
+// Holds HostsFile's `warning` and `doubt_about_zones`, each prefixed with the --hosts file's name.
 struct HostsRemarks {
-  std::vector<std::string> warnings{};
+  std::string warning{};
   std::string doubt{};
 };
 

@@ -164,7 +164,7 @@ Result<void> give_order(Store& store, const Rollout& rollout, const OrderFlags& 
     return check_safeguards(store, before, plan, flags);
   });
   if (!after) return after.error();
-  std::ranges::for_each(flags.remarks.warnings, warn_operator);
+  if (!flags.remarks.warning.empty()) warn_operator(flags.remarks.warning);
   if (!flags.remarks.doubt.empty()) warn_operator(flags.remarks.doubt);
   const RolloutPlan named = flags.settings.named();
   if (named.windows.empty() && named.blackouts.empty()) return {};
