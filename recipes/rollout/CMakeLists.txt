@@ -1,7 +1,7 @@
 conclave_room(rollout
   SOURCES plan.cc rollout.cc rollout_state.cc summary.cc
           location/known_hosts.cc location/location.cc location/name_finder.cc
-          orders/keep_up_advice.cc orders/orders.cc orders/plan_change.cc
+          orders/orders.cc orders/plan_change.cc
           permit/acquire_machine.cc permit/rollout_keeper.cc permit/waiting.cc
           plan/time_zones.cc plan/windows.cc
           rules/capacity.cc rules/groups.cc rules/needs.cc rules/obstacles.cc rules/other_plans.cc rules/service_groups.cc

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "conclave/base/text/format.h"
-#include "conclave/rollout/orders/keep_up_advice.h"
 #include "conclave/rollout/plan/windows.h"
 #include "conclave/session/key_part.h"
 
@@ -16,6 +15,8 @@ namespace {
 constexpr std::size_t kPlanListMax = 100;
 // The host list is written in one transaction, and etcd limits a request to 1.5 MiB by default.
 constexpr std::size_t kHostListBytesMax = 1'400'000;
+// The first waiting host watches every service that must keep instances up.
+constexpr std::size_t kKeptServicesMax = 10;
 constexpr std::int64_t kWaveMax = 1'000'000'000;
 constexpr std::chrono::hours kPlanTimeMax(100 * 8760);
 
@@ -61,8 +62,8 @@ Result<void> check_canaries(const RolloutPlan& plan) {
 }
 
 Result<void> check_keep_up(const RolloutPlan& plan) {
-  if (plan.keep_up.size() > rollout::kKeptServicesMax) {
-    return bad_plan(formatted("a plan keeps up at most {} services", rollout::kKeptServicesMax));
+  if (plan.keep_up.size() > kKeptServicesMax) {
+    return bad_plan(formatted("a plan keeps up at most {} services", kKeptServicesMax));
   }
   std::set<std::string_view> seen;
   for (const auto& [service, instances] : plan.keep_up) {

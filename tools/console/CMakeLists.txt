@@ -10,7 +10,7 @@ conclave_room(console
   SOURCES acting/action.cc acting/carry_out.cc acting/overriding.cc acting/silencing.cc
           reading/silence.cc reading/silence_rules.cc reading/findings.cc reading/informer.cc
           reading/hosts.cc reading/key_cache.cc reading/left_drains.cc reading/rights.cc reading/state_cache.cc
-          reading/planned_absences.cc reading/status.cc reading/store_reading.cc reading/unprotected_hosts.cc
+          reading/planned_absences.cc reading/status.cc reading/store_reading.cc
           serving/access.cc serving/fleet_pages.cc serving/key_pages.cc serving/logins.cc
           serving/page_text.cc serving/pages.cc serving/site.cc ${embedded}
   DEPENDS base api inspect client machine session lock failover semaphore rollout once tasks registry http tls

@@ -87,19 +87,4 @@ bool has_same_clocks(const absl::TimeZone& one, const absl::TimeZone& other) {
   });
 }
 
-std::string reading_of_zone(const std::string& name) {
-  const std::string lower = lower_cased(name);
-  if (lower == "est" || lower == "mst") {
-    return "is read without summer time; a name such as America/New_York follows the clocks";
-  }
-  if (lower == "cet" || lower == "met" || lower == "eet" || lower == "wet") {
-    return "is read with summer time; a name such as Europe/Berlin says so";
-  }
-  if (lower.starts_with("etc/gmt") && lower.size() > 8 && lower[8] != '0') {
-    return std::string("is read as UTC") + (lower[7] == '+' ? "-" : "+") + lower.substr(8) +
-           ", because the names in Etc/ have the opposite sign";
-  }
-  return "";
-}
-
 }  // namespace conclave::rollout

@@ -17,7 +17,5 @@ Result<absl::TimeZone, std::string> zone_of(std::string_view name, std::string_v
 std::string local_zone_name();
 // Whether both zones show the same time, in winter and in summer.
 bool has_same_clocks(const absl::TimeZone& one, const absl::TimeZone& other);
-// Returns a warning for a misleading name, such as "EST" or "Etc/GMT+1", and otherwise "".
-std::string reading_of_zone(const std::string& name);
 
 }  // namespace conclave::rollout

@@ -4,6 +4,7 @@
 #include <array>
 #include <bitset>
 #include <optional>
+#include <ranges>
 #include <span>
 
 #include <absl/time/civil_time.h>
@@ -37,7 +38,7 @@ struct Window {
   int from_minute = 0;
   int to_minute = kMinutesOfDay;  // A value above kMinutesOfDay is on the next day.
   absl::TimeZone zone = absl::UTCTimeZone();
-  std::string zone_name;  // The zone as the operator wrote it, or empty.
+  bool names_zone = false;
   std::vector<std::pair<absl::Time, absl::Time>> blackouts;  // Half-open intervals: [begin, end).
 
   bool opens_on(absl::CivilDay day) const {
@@ -81,7 +82,6 @@ struct Blackout {
   absl::CivilDay first;
   absl::CivilDay last;
   std::optional<absl::TimeZone> zone;
-  std::string zone_name;
 };
 
 namespace {
@@ -185,19 +185,16 @@ Result<Window, std::string> window_of(const std::string& given, std::string_view
   const Result<absl::TimeZone, std::string> zone = zone_of(words.back(), local_zone);
   if (!zone) return zone.error();
   window.zone = *zone;
-  window.zone_name = words.back();
+  window.names_zone = true;
   return window;
 }
 
 std::optional<absl::CivilDay> date_of(std::string_view text) {
-  if (text.size() != 10 || text[4] != '-' || text[7] != '-') return std::nullopt;
-  const std::optional<int> year = small_number(text.substr(0, 4), 4, 4);
-  const std::optional<int> month = small_number(text.substr(5, 2), 2, 2);
-  const std::optional<int> day = small_number(text.substr(8, 2), 2, 2);
-  if (!year || !month || !day) return std::nullopt;
-  // Abseil would turn 30 February into a day of March, so check that the date is unchanged.
-  const absl::CivilDay date(*year, *month, *day);
-  return date.month() == *month && date.day() == *day ? std::optional(date) : std::nullopt;
+  // Abseil accepts other forms too, so check that the date is written as Abseil would write it.
+  const std::string given(text);
+  absl::CivilDay date;
+  const bool exists = given.size() == 10 && absl::ParseCivilTime(given, &date);
+  return exists && absl::FormatCivilTime(date) == given ? std::optional(date) : std::nullopt;
 }
 
 Result<Blackout, std::string> blackout_of(const std::string& text, std::string_view local_zone) {
@@ -210,10 +207,10 @@ Result<Blackout, std::string> blackout_of(const std::string& text, std::string_v
       dots == std::string_view::npos ? first : date_of(words[0].substr(dots + 2));
   if (!first || !last) return form;
   if (*last < *first) return std::string("it ends before it begins");
-  if (words.size() == 1) return Blackout{*first, *last, std::nullopt, ""};
+  if (words.size() == 1) return Blackout{*first, *last, std::nullopt};
   const Result<absl::TimeZone, std::string> zone = zone_of(words[1], local_zone);
   if (!zone) return zone.error();
-  return Blackout{*first, *last, *zone, std::string(words[1])};
+  return Blackout{*first, *last, *zone};
 }
 
 template <class Entry, class Read>
@@ -232,42 +229,6 @@ Result<void> read_calendar_list(const char* kind, const std::vector<std::string>
     entries.push_back(*entry);
   }
   return {};
-}
-
-// Returns a warning for each ambiguous part of a maintenance window, saying how it is interpreted.
-std::vector<std::string> readings_of_window(const std::string& given, const Window& window) {
-  constexpr int kNoon = kMinutesOfDay / 2;
-  std::vector<std::string> readings;
-  const bool is_overnight = window.to_minute > kMinutesOfDay;
-  if (is_overnight && window.from_minute < kNoon + 60) {
-    readings.emplace_back("closes on the next day, because its times are read on a 24-hour clock");
-  } else if (is_overnight && (!window.weekdays.all() || window.weeks.any())) {
-    readings.emplace_back("opens on each day that it names, and closes on the day after");
-  }
-  if (window.weeks.any() && window.weekdays.count() > 1) {
-    readings.emplace_back(
-        "counts each of its weekdays in the month by itself, so 'first Mon,Tue' is the first "
-        "Monday and the first Tuesday");
-  }
-  const std::string text = lower_cased(with_plain_dashes(given));
-  if (window.weeks[kLastWeek] && window.weeks.count() > 1 && !text.contains(',')) {
-    readings.emplace_back("opens in each week that it names, so 'second last' is second and last");
-  }
-  const std::vector<std::string_view> words = chunks_of(text, " \t,");
-  const auto names_day = [](std::string_view word) { return weekday_of(word.substr(0, 3)); };
-  for (const std::string_view word : words) {
-    const std::size_t dash = word.find('-');
-    if (dash != std::string_view::npos && names_day(word) &&
-        names_day(word) == names_day(word.substr(dash + 1))) {
-      readings.push_back("reads " + std::string(word) + " as one day, not as a whole week");
-    }
-    if (word == "daily" && std::ranges::any_of(words, [&](std::string_view other) {
-          return names_day(other).has_value();
-        })) {
-      readings.emplace_back("opens on all seven days, because it says daily");
-    }
-  }
-  return readings;
 }
 
 }  // namespace
@@ -347,20 +308,18 @@ std::vector<std::string> Windows::warnings(const std::vector<std::string>& windo
                                 return is_not_utc(days.zone.value_or(absl::UTCTimeZone()));
                               });
   std::vector<std::string> warnings;
-  const auto add = [&warnings](const char* kind, const std::string& text, const std::string& how) {
-    if (!how.empty()) warnings.push_back(formatted("the {} '{}' {}", kind, text, how));
+  const auto add = [&warnings](const char* kind, const std::string& text, const char* how) {
+    warnings.push_back(formatted("the {} '{}' {}", kind, text, how));
   };
-  const std::string in_utc = has_other_zone ? "names no time zone, so it is read in UTC" : "";
-  for (std::size_t i = 0; i < open.size(); ++i) {
-    for (const std::string& how : readings_of_window(windows[i], open[i])) {
-      add("window", windows[i], how);
-    }
-    const std::string& zone = open[i].zone_name;
-    add("window", windows[i], zone.empty() ? in_utc : reading_of_zone(zone));
+  const char* const in_utc = "names no time zone, so it is read in UTC";
+  for (const auto& [text, window] : std::views::zip(windows, open)) {
+    // 9:00-5:00 would open the window for 20 hours.
+    if (window.to_minute > kMinutesOfDay && window.from_minute < 13 * 60)
+      add("window", text, "closes on the next day, because its times are read on a 24-hour clock");
+    if (has_other_zone && !window.names_zone) add("window", text, in_utc);
   }
-  for (std::size_t i = 0; i < closed.size(); ++i) {
-    const std::string& zone = closed[i].zone_name;
-    add("blackout", blackouts[i], zone.empty() && open.empty() ? in_utc : reading_of_zone(zone));
+  for (const auto& [text, days] : std::views::zip(blackouts, closed)) {
+    if (has_other_zone && !days.zone && open.empty()) add("blackout", text, in_utc);
   }
   return warnings;
 }

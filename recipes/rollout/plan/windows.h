@@ -20,8 +20,8 @@ class Windows {
   static Result<Windows> parse(const std::vector<std::string>& windows,
                                const std::vector<std::string>& blackouts,
                                std::string_view local_zone = {});
-  // Returns a warning for each way in which an operator could misunderstand a valid window or
-  // blackout. Each warning says how Conclave reads the text.
+  // Returns a warning for each valid window or blackout that probably covers other hours than the
+  // operator meant: it lacks a time zone, or seems to use a 12-hour clock.
   static std::vector<std::string> warnings(const std::vector<std::string>& windows,
                                            const std::vector<std::string>& blackouts);
   // Fails if parse() would fail, or if a window never opens after `now_ms`.

@@ -62,7 +62,6 @@ class Elections(Groups):
         self.do("rollout", "start", "other")
         self.do("put", "+rollout/other/s/h/old", "token=1\ndrain_host=127.0.0.3\n")
         self.is_refused(2, "while old holds a permit")
-        self.assertIn("leaves the election db unprotected on old", self.ask("status").stdout)
         self.order("set", "--ignore-groups")
         self.ends(self.upgrade(2, NOTE))
 

@@ -1,5 +1,4 @@
 """A plan for upgrades, which is called `up`, and a standing plan for reboots on the same four hosts."""
-import re
 import shlex
 
 from rig import PEERS, Process
@@ -172,9 +171,6 @@ class OnConclaved(Groups):
         self.assertIn("repair it there first", "".join(self.lines("log")))
         self.assertEqual(self.lines(), [])
 
-    def test_a_new_minimum_names_the_standing_plan_that_ignores_it(self) -> None:
-        self.assertIn("conclave rollout set reboots --keep-up web=3", self.ask("rollout", "set", "up", "--keep-up", "web=3").stderr)
-
     def test_a_user_who_may_not_read_the_upgrade_waits_for_its_command(self) -> None:
         for line in ("role add host", "user add host:secret", "user grant-role host host", "user add root:secret", "role add root",
                      "user grant-role root root", "role grant-permission host readwrite +rollout/reboots/ --prefix", "auth enable"):
@@ -201,16 +197,6 @@ class OnConclaved(Groups):
         self.boot("h1")
         self.ends(self.reboot(1, *drain(1)))
         self.ends(upgrade)
-
-    def test_start_advises_the_minimum_of_the_other_plan(self) -> None:
-        self.order("set", "--keep-up", "web=3")
-        [advice] = re.findall("run conclave (.*)", self.ask("rollout", "start", "kernels").stderr)
-        self.assertEqual(advice, "rollout set kernels --keep-up web=3")
-        self.do(*advice.split())
-        [advice] = re.findall("run conclave (.*)", self.order("start", "--version", "v2", "--keep-up", "web=3"))
-        self.assertEqual(advice, "rollout set reboots --keep-up web=3")
-        self.do(*advice.split())
-        self.assertEqual(self.ask("rollout", "start", "kernels", "--keep-up", "web=3").stderr, "")
 
     def test_the_advice_after_a_bad_version(self) -> None:
         self.order("start", "--version", "bad", "--canary", "h1", "--keep-up", "web=3")

@@ -7,7 +7,6 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/rollout/orders/keep_up_advice.h"
 #include "conclave/rollout/rules/capacity.h"
 
 namespace conclave::rollout {
@@ -136,32 +135,6 @@ TEST(OtherPlans, KeepUpCountsEachMachineOfTheServiceOnce) {
   EXPECT_TRUE(spares_a(2, {}, {{.id = "database"}}));
   EXPECT_TRUE(spares_a(1, {b}, {b, b}));
   EXPECT_TRUE(spares_a(2, {}, {{.id = "a"}, b})) << "a and b would wait for each other";
-}
-
-TEST(KeepUpAdviceTest, KeepsThePlansFlagsAndTakesOtherPlansMinimums) {
-  KeepUpAdvice advice;
-  advice.add_registry_key(instance_at("single", "a"));
-  EXPECT_EQ(advice.text("r", {}), "");
-  for (const char* service : {"api", "own", "web"}) {
-    for (const char* host : {"a", "b", "c"}) advice.add_registry_key(instance_at(service, host));
-  }
-  advice.add_other_plan({.keep_up = {{"web", 2}, {"misspelled", 1}}});
-  const std::string text = advice.text("r", {.keep_up = {{"own", 2}}});
-  EXPECT_TRUE(text.ends_with("set r --keep-up own=2 --keep-up web=2")) << text;
-  EXPECT_EQ(advice.text("r", {.keep_up = {{"own", 2}, {"web", 2}}}), "");
-}
-
-TEST(KeepUpAdviceTest, FitsIntoAPlanWithAThousandServices) {
-  KeepUpAdvice advice;
-  for (int i = 0; i < 1000; ++i) {
-    for (const char* host : {"a", "b"})
-      advice.add_registry_key(instance_at(std::to_string(i), host));
-    advice.add_other_plan({.keep_up = {{std::to_string(i), 1}}});
-  }
-  const std::string text = advice.text("r", {});
-  EXPECT_EQ(std::ranges::count(text, '='), 10);
-  EXPECT_NE(text.find("and 999 more"), std::string::npos);
-  EXPECT_LT(text.size(), 400U);
 }
 
 }  // namespace

@@ -14,13 +14,11 @@
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/registry/entries.h"
-#include "conclave/rollout/orders/keep_up_advice.h"
 #include "conclave/rollout/orders/orders.h"
 #include "conclave/rollout/plan/windows.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/rollout/status/kept_services.h"
 #include "conclave/rollout/summary.h"
-#include "conclave/session/paged_read.h"
 #include "conclave/session/store_calls.h"
 
 namespace conclave::cli {
@@ -127,36 +125,6 @@ Result<void> check_safeguards(Store& store, const RolloutState& before, const Ro
   return good ? check_minimums(store, before.plan, named) : good;
 }
 
-// Warns about missing --keep-up flags. Rollouts that the user may not read are skipped.
-void advise_keep_up(Client& client, const RolloutState& state) {
-  constexpr std::int64_t kPageKeys = 2000;
-  rollout::KeepUpAdvice advice;
-  const std::string root(roots::kServices);
-  const Result<void> read =
-      session::read_in_pages(client, root, kPageKeys, [&advice](GetResult& page) {
-        for (const KeyValue& kv : page.kvs) advice.add_registry_key(kv);
-        return true;
-      });
-  if (!read && read.error().code == Errc::permission_denied) {
-    say("whether this plan lacks a --keep-up is unknown, because this user may not read '" +
-        full_key(root) + "'");
-  }
-  const Result<std::vector<std::string>> names = Rollout::names(client);
-  std::string for_standing;  // Only the first such plan is named.
-  for (const std::string& name : names ? *names : std::vector<std::string>()) {
-    const Result<GetResult> stored = session::read(client, {.key = rollout::Keys(name).plan});
-    if (!stored || stored->kvs.empty()) continue;
-    const auto other = rollout::StoredPlan::decode(stored->kvs.front().value);
-    if (!other || other->aborted) continue;
-    advice.add_other_plan(other->terms);
-    if (for_standing.empty())
-      for_standing = rollout::advice_for_standing_plan(name, other->terms, state.plan);
-  }
-  for (const std::string& text : {advice.text(state.name, state.plan), for_standing}) {
-    if (!text.empty()) warn_operator(text);
-  }
-}
-
 Result<void> give_order(Store& store, const Rollout& rollout, const OrderFlags& flags) {
   const RolloutOrder& order = flags.order;
   if (!rollout::has_plan(order)) return rollout.order(order);
@@ -187,9 +155,6 @@ int run_order(const Arguments& arguments, OrderKind kind) {
   // Show what still blocks the rollout. If this read fails, the command has still succeeded.
   Result<RolloutState> state = rollout.status();
   if (!state) return 0;
-  if (order.kind == OrderKind::start ||
-      (order.kind == OrderKind::set && arguments.has(kKeepUpFlag) && !state->plan.keep_up.empty()))
-    advise_keep_up(*client, *state);
   if (flags->json) return print(rollout_json(*state).line());
   std::string id = order.host;
   if (!id.empty()) id = rollout::find_host_of(*client, state->name, id).value_or(id);

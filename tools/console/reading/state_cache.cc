@@ -7,7 +7,6 @@
 
 #include "conclave/console/reading/left_drains.h"
 #include "conclave/console/reading/planned_absences.h"
-#include "conclave/console/reading/unprotected_hosts.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/registry/following/directory_state.h"
 #include "conclave/rollout/status/kept_services.h"
@@ -269,7 +268,6 @@ bool StateCache::refresh(std::int64_t now_ms) {
   for (const auto& [section, name] : due) decode(section, name, now_ms);
   if (std::exchange(are_findings_old_, false)) {
     std::vector<Finding> left_drains = find_left_drains(keys_, state_);
-    find_unprotected_hosts(keys_, state_, left_drains);
     find_planned_absences(keys_, state_, now_ms, left_drains);
     state_.left_drains = std::move(left_drains);
     const std::vector<Finding> before = std::exchange(findings_, findings_of(state_));
