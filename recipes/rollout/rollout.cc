@@ -463,10 +463,6 @@ Result<RolloutState> rollout::read_state(Store& store, const std::string& name,
     services->machines = *std::move(machines);
     state = evaluate();
   }
-  if (const std::optional<RolloutShortage>& lack = state.shortage; lack && lack->blocks) {
-    rollout::add_lost_instances(
-        state, rollout::find_lost_instances(store, lack->service, lack->unregistered));
-  }
   return state;
 }
 

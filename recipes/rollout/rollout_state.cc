@@ -480,7 +480,7 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
       first_lack->text += " while " + planned->id + " holds a permit of " + planned->rollout;
       continue;
     }
-    state.shortage = shortage_of(service);
+    state.shortage = shortage_of(service, snapshot.cluster);
     first_lack->text += causes_text(*state.shortage);
   }
   if (first_lack) state.obstacles.push_back(*std::move(first_lack));

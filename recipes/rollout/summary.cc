@@ -122,10 +122,13 @@ void add_obstacle_findings(summary::Summary& out, const RolloutState& state) {
                                                        {{"--waves", "WAVES"}}));
       out.add_origin("version " + state.plan.version);
     }
-    // Too few instances are up. That is a problem if a host is waiting or an instance is down or
-    // gone. Otherwise it is a notice, because the remaining hosts might not run the service.
+    // Too few instances are up. That is a problem if a host has asked, or an instance is down or
+    // lost. Otherwise it is a notice, because the remaining hosts might not run the service.
     if (obstacle.reason == RolloutReason::keep_up && state.shortage && state.shortage->blocks) {
-      out.findings.push_back({state.waiting > 0 || !state.shortage->causes.empty(), "blocked",
+      const bool has_asked =
+          state.waiting > 0 ||
+          std::ranges::contains(state.hosts, name_of(obstacle.reason), &RolloutHost::activity);
+      out.findings.push_back({has_asked || !state.shortage->causes.empty(), "blocked",
                               "is blocked by " + obstacle.text});
       out.add_subject("--keep-up " + state.shortage->service);
       for (const auto& [service, least] : state.plan.keep_up) {

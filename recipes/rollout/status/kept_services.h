@@ -36,16 +36,8 @@ Result<std::optional<std::set<std::string>>> read_machines(Store& store);
 
 std::vector<Drain> drains_of(const KeptServices::Service& service);
 
-// Explains why the service has too few instances, naming those that receive no traffic.
-RolloutShortage shortage_of(const KeptServices::Service& service);
-
-// Searches the store's history for the ids of instances that the service has lost most recently.
-// Instances that have returned under a new id are left out. The search ends after `wanted` ids, at
-// a compaction, or at an error.
-std::vector<std::string> find_lost_instances(Store& store, const std::string& service,
-                                             std::int64_t wanted);
-// Adds the vanished instances `ids` to the status, as causes of a service's shortage.
-void add_lost_instances(RolloutState& state, const std::vector<std::string>& ids);
+// Explains why the service has too few instances, naming those that are lost or receive no traffic.
+RolloutShortage shortage_of(const KeptServices::Service& service, std::uint64_t cluster_id);
 // Returns the suffix for the keep_up refusal's message, such as "; web/b is down, web/c is gone".
 std::string causes_text(const RolloutShortage& shortage);
 

@@ -65,7 +65,6 @@ class OnConclaved(Fleet):
                             f"set --hosts {self.folder}/others": "the canary b1 is not in the list",
                             f"set --hosts {self.folder}/racks --zone-limit 1": "rename that column to zone",
                             "start --version v2 --keep-up wbe=1": "wbe=1 names a service without instances",
-                            "set --keep-up web=2": "web=2 leaves no instance to spare (2 known)",
                             "start --version v2 --waves 100% --soak 1h": "a single wave",
                             "start --version v2 --fleet 3 --waves 3 --soak 1h": "a single wave",
                             "set --recheck": "done already", "hold b": "the nearest name is b1", "skip b": "the nearest name is b1"}.items():
@@ -73,14 +72,11 @@ class OnConclaved(Fleet):
         self.assertEqual(self.state()["revision"], before)
         self.order("set", "--hosts", self.file("b1\nc\n"), "--keep-up", "web=1")
 
-    def test_a_minimum_is_accepted_while_an_instance_is_missing(self) -> None:
-        for host in "abc":
-            self.announce(host)
-        self.do("del", "+svc/web/c/instance")
-        self.order("start", "--version", "v1", "--keep-up", "web=2")
-        self.do("compaction", self.state()["revision"])
+    def test_a_minimum_is_accepted_while_instances_are_missing(self) -> None:
+        self.announce("a")
+        self.assertIn("only 0 instances would stay up", self.order("start", "--version", "v1", "--keep-up", "web=2"))
+        self.do("del", "+svc/web/a/instance")
         self.order("start", "--version", "v2", "--keep-up", "web=2")
-        self.order("set", "--keep-up", "web=3", status=123)
 
     def test_a_list_of_ten_thousand_hosts(self) -> None:
         names = [f"web-{number}.frontend.production.eu-central.datacenter.example" for number in range(10_000)]

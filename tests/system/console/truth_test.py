@@ -177,16 +177,14 @@ class Rollouts(StatusRig):
         self.register("c")
         self.assertEqual(self.findings(), {})
 
-    def test_an_instance_that_has_returned_under_a_new_id_is_not_called_gone(self) -> None:
-        def announce(name: str) -> None:
-            self.do("put", f"+svc/web/{name}/instance", fields(address=f"{name[0]}:80"))
-        for name in ["a1", "b1", "c1"]:
-            announce(name)
-        for name in ["c1", "a1"]:
-            self.do("del", f"+svc/web/{name}/instance")
-        announce("a2")
-        self.do("rollout", "start", "os", "--version", 1, "--fleet", 3, "--keep-up", "web=2")
-        self.assertEqual(self.findings(), {"!os blocked": "is blocked by keep-up web=2: only 1 instance would stay up; web/c1 is gone"})
+    def test_a_minimum_that_is_too_high_is_a_problem_once_a_host_has_asked(self) -> None:
+        for name in "ab":
+            self.do("put", f"+svc/web/{name}/instance", fields(address=f"{name}:80"))
+        blocked = "keep-up web=2: only 1 instance would stay up"
+        self.assertIn(blocked, self.output("rollout", "start", "os", "--version", 1, "--fleet", 3, "--keep-up", "web=2"))
+        self.assertEqual(self.findings(), {"os blocked": f"is blocked by {blocked}"})
+        run = self.run_conclave("rollout", "run", "os", "--id", "a", "--state-dir", "a", "--drain-host", "a", "--timeout", 0, "--", "true")
+        self.assertEqual((run.returncode, self.findings()), (120, {"!os blocked": f"is blocked by {blocked}"}))
 
     def test_a_host_that_a_later_deadline_does_not_bind_is_named(self) -> None:
         self.do("rollout", "start", "os")

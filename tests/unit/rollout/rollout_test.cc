@@ -11,6 +11,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/host_identity.h"
 #include "conclave/base/text/format.h"
+#include "conclave/registry/presence.h"
 #include "conclave/rollout/orders/plan_change.h"
 #include "conclave/rollout/plan/time_zones.h"
 #include "conclave/rollout/plan/windows.h"
@@ -581,6 +582,9 @@ TEST_F(RolloutTest, OnlyListedHostsAreCounted) {
 TEST_F(RolloutTest, AShortageNamesItsCausesAndWhoMayStartAllTheSame) {
   for (const char* host : {"a", "b", "c"}) announce(host, host);
   announce("d", "d", "down");
+  const registry::Presence presence{registry::encode_location({.address = "c:80"}, {}), 4};
+  apply(Put{.key = registry::presence_key("web", "c"),
+            .value = presence.encode(store.cluster_id(), 0)});
   apply(Delete{.key = "+svc/web/c/instance"});
   start({.version = "1", .fleet = 4, .keep_up = {{"web", 3}}});
   RolloutState state = rollout.status().value();

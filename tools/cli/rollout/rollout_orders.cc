@@ -4,22 +4,21 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/cli/rollout/plan_flags.h"
 #include "conclave/cli/rollout/rollout_text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
-#include "conclave/registry/entries.h"
 #include "conclave/rollout/orders/orders.h"
 #include "conclave/rollout/plan/windows.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/rollout/status/kept_services.h"
 #include "conclave/rollout/summary.h"
-#include "conclave/session/store_calls.h"
+#include "conclave/store/reads.h"
 
 namespace conclave::cli {
 namespace {
@@ -84,29 +83,18 @@ Result<void> check_canaries_can_run(const RolloutState& before, const RolloutPla
   return {};
 }
 
-// Refuses a --keep-up that protects nothing (unknown service) or blocks every host (no spare
-// instance). Instances that are down or were recently lost count, because they can return.
+// Refuses a new --keep-up for an unknown service, because a mistyped name would protect nothing. A
+// minimum that is too high is harmless: the hosts wait, and the status says why.
 Result<void> check_minimums(Store& store, const RolloutPlan& before, const RolloutPlan& named) {
   const auto services = rollout::read_kept_services(store, named.keep_up);
   if (!services) return services.error();
-  const auto is_instance = [](const KeyValue& kv) {
-    const auto name = registry::parse_key(kv.key);
-    return name && name->kind == registry::EntryName::Kind::instance;
-  };
   for (const auto& [term, keys] : services->readable) {
-    std::int64_t count =
-        std::ranges::count_if(std::get<GetResult>(keys.results.at(0)).kvs, is_instance);
-    count +=
-        std::ssize(rollout::find_lost_instances(store, term.service, term.instances + 1 - count));
-    // A bad version may have removed instances, and the plan that repairs them must still start.
-    const auto old = std::ranges::find(before.keep_up, term.service, &RolloutPlan::KeepUp::service);
-    const bool was_kept = old != before.keep_up.end() && old->instances >= term.instances;
-    if (count > (was_kept ? 0 : term.instances)) continue;
-    return usage_error(printable(
-        "--keep-up " + term.service + "=" + std::to_string(term.instances) +
-        (count == 0 ? " names a service without instances; check the name, or register them first"
-                    : " leaves no instance to spare (" + std::to_string(count) +
-                          " known); lower the number, or register more instances first")));
+    if (!read_at(keys, 0).kvs.empty() ||
+        std::ranges::contains(before.keep_up, term.service, &RolloutPlan::KeepUp::service))
+      continue;
+    return usage_error(printable(formatted(
+        "--keep-up {}={} names a service without instances; check the name, or register them first",
+        term.service, term.instances)));
   }
   return {};
 }

@@ -319,15 +319,11 @@ void Informer::poll(const std::stop_token& stop) {
           [](const Model& model) { return model.error() ? KeyRanges() : model.rights.reads; });
       auto bridges = read_bridges_within(client_, readable);
       Result<PolledItems> polled = read_polled_items(client_, readable, stop);
-      const auto shortages = with_model([](const Model& model) { return model.cache.shortages(); });
-      LostInstances lost =
-          readable.empty() ? LostInstances() : read_lost_instances(client_, shortages);
       if (stop.stop_requested()) return;
       change([&](Model& model, std::int64_t now_ms) {
         if (!model.needs_login) {
           model.cache.set_cluster(std::move(cluster));
           model.cache.set_bridges(std::move(bridges));
-          model.cache.set_lost_instances(std::move(lost));
         }
         // The permissions may have changed meanwhile. After an error, the last state stays.
         if (polled && model.is_loaded && readable == model.rights.reads)

@@ -9,7 +9,6 @@
 #include "conclave/console/reading/planned_absences.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/registry/following/directory_state.h"
-#include "conclave/rollout/status/kept_services.h"
 #include "conclave/session/key_roots.h"
 #include "conclave/session/turn/turn_key.h"
 
@@ -114,7 +113,6 @@ void StateCache::forget() {
   keys_ = {};
   directory_ = empty_directory();
   state_ = {.error = state_.error, .error_since_ms = state_.error_since_ms};
-  lost_instances_.clear();
   due_ms_.clear();
   touch_all();
 }
@@ -213,22 +211,6 @@ void StateCache::set_bridges(registry::BridgeReport bridges) {
   touch(Section::services);
 }
 
-std::map<std::string, std::int64_t> StateCache::shortages() const {
-  std::map<std::string, std::int64_t> wanted;
-  for (const auto& [name, item] : state_[Section::rollouts]) {
-    const std::optional<RolloutShortage>& lack = item.as<RolloutRecord>().state.shortage;
-    if (!lack || !lack->blocks) continue;
-    wanted[lack->service] = std::max(wanted[lack->service], lack->unregistered);
-  }
-  return wanted;
-}
-
-void StateCache::set_lost_instances(LostInstances lost) {
-  if (lost == lost_instances_) return;
-  lost_instances_ = std::move(lost);
-  for (const auto& [name, item] : state_[Section::rollouts]) decode_at(Section::rollouts, name, 0);
-}
-
 std::vector<LeaseId> StateCache::detached_leases(std::int64_t after_ms) const {
   std::vector<LeaseId> leases;
   for (const auto& [name, item] : state_[Section::locks]) {
@@ -322,7 +304,7 @@ void StateCache::decode(Section section, const std::string& name, std::int64_t n
   Result<summary::Summary> item =
       recipe_of(section).read(store, name, earlier ? &earlier.mapped() : nullptr, now_ms);
   if (item) {
-    if (section == Section::rollouts) complete_rollout(*item, now_ms);
+    if (section == Section::rollouts) complete_rollout(*item);
     if (item->next_change_ms != 0) decode_at(section, name, item->next_change_ms);
     state_[section][name] = *std::move(item);
   } else if (item.error().code != Errc::not_found) {
@@ -347,14 +329,7 @@ void StateCache::decode_silences(std::int64_t now_ms) {
 }
 
 // Adds what a rollout cannot learn from its own keys.
-void StateCache::complete_rollout(summary::Summary& item, std::int64_t now_ms) {
-  const std::optional<RolloutShortage>& lack = item.as<RolloutRecord>().state.shortage;
-  const auto lost = lack ? lost_instances_.find(lack->service) : lost_instances_.end();
-  if (lost != lost_instances_.end()) {
-    RolloutRecord record = item.as<RolloutRecord>();
-    rollout::add_lost_instances(record.state, lost->second);
-    item = summarize(std::move(record), now_ms);
-  }
+void StateCache::complete_rollout(summary::Summary& item) {
   const RolloutState& state = item.as<RolloutRecord>().state;
   if (state.outcome != RolloutState::Outcome::under_way) return;
   for (const RolloutPlan::KeepUp& kept : state.plan.keep_up) {

@@ -40,9 +40,6 @@ class StateCache {
   void set_vanished(Names names);
   void set_polled(PolledItems items);
   void set_bridges(registry::BridgeReport bridges);
-  // Maps each service that blocks a rollout to how many more of its instances must register.
-  std::map<std::string, std::int64_t> shortages() const;
-  void set_lost_instances(LostInstances lost);
   // Returns the leases of detached locks whose expiry is unknown, or is not later than `after_ms`.
   std::vector<LeaseId> detached_leases(std::int64_t after_ms) const;
   void set_expiries(const std::map<LeaseId, std::int64_t>& expires_ms);
@@ -71,7 +68,7 @@ class StateCache {
   void decode_election(const std::string& name, std::int64_t now_ms);
   void note_departure(const KeyValue& last);
   void decode_service(const std::string& name, std::int64_t now_ms);
-  void complete_rollout(summary::Summary& item, std::int64_t now_ms);
+  void complete_rollout(summary::Summary& item);
   // Replaces an item with a finding which says that its keys under `prefix` are not visible.
   void hide(Section section, const std::string& name, const std::string& prefix);
   bool is_expected(Section section, const std::string& name) const;
@@ -84,7 +81,6 @@ class StateCache {
   std::int64_t loaded_revision_ = 0;  // the store revision of the keys last passed to load()
   std::unique_ptr<registry::DirectoryState> directory_;
   StoreState state_;
-  LostInstances lost_instances_;
   std::set<std::string> withdrawn_;  // services whose last instance was drained, not lost
   std::vector<Finding> findings_;
   // Maps each item that must be decoded again to the time when that is due. 0 means immediately.

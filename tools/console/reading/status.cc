@@ -181,7 +181,6 @@ Result<std::unique_ptr<Model>> read_status(Client& client, const InformerOptions
   if (const Result<void> loaded = load_once(client, options.scope, *model)) {
     cache.set_vanished(find_vanished(client, *model));
     cache.set_bridges(read_bridges_within(client, model->rights.reads));
-    cache.set_lost_instances(read_lost_instances(client, cache.shortages()));
     cache.set_expiries(read_expiries(client, cache.detached_leases(0)));
   } else if (loaded.error().code == Errc::permission_denied) {
     return loaded.error();

@@ -12,7 +12,6 @@
 #include "conclave/lock/lock_list.h"
 #include "conclave/machine/actions.h"
 #include "conclave/registry/entries.h"
-#include "conclave/rollout/status/kept_services.h"
 #include "conclave/session/await.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/key_roots.h"
@@ -334,15 +333,6 @@ registry::BridgeReport read_bridges_within(Client& client, const KeyRanges& rang
   std::erase_if(report.missing, is_outside);
   std::erase_if(report.stuck, is_outside);
   return report;
-}
-
-LostInstances read_lost_instances(Client& client,
-                                  const std::map<std::string, std::int64_t>& shortages) {
-  LostInstances lost;
-  for (const auto& [service, wanted] : shortages) {
-    lost[service] = rollout::find_lost_instances(client, service, wanted);
-  }
-  return lost;
 }
 
 Result<void> check_password(Client& client, const std::string& user, const std::string& password,

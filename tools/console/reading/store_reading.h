@@ -44,11 +44,6 @@ std::map<LeaseId, std::int64_t> read_expiries(Client& client, const std::vector<
 // Returns what bridges such as `dns` report about the services in `ranges`. Ignores read errors.
 registry::BridgeReport read_bridges_within(Client& client, const KeyRanges& ranges);
 
-// Searches the store's history for the instances that each service in `shortages` has lost.
-// `shortages` comes from StateCache::shortages(). Read errors are ignored.
-LostInstances read_lost_instances(Client& client,
-                                  const std::map<std::string, std::int64_t>& shortages);
-
 // Fails with permission_denied for a wrong name or password, or refused if authentication is off.
 Result<void> check_password(Client& client, const std::string& user, const std::string& password,
                             const std::stop_token& stop = {});

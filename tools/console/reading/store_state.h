@@ -30,9 +30,6 @@ struct Names {
   std::vector<std::string> services{};
 };
 
-// Maps a service to the ids of the instances that it has lost.
-using LostInstances = std::map<std::string, std::vector<std::string>>;
-
 using Items = std::map<std::string, summary::Summary>;
 
 // The items of recipes with Recipe::is_polled. An item that could not be read holds the error.
