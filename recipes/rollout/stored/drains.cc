@@ -1,7 +1,6 @@
 #include "conclave/rollout/stored/drains.h"
 
 #include <algorithm>
-#include <cctype>
 #include <optional>
 
 #include <absl/strings/str_replace.h>
@@ -30,15 +29,6 @@ bool have_common_digest(const std::vector<std::string>& some,
 std::string without_numbers(std::string name) {
   std::erase_if(name, [](char c) { return c == '.' || (c >= '0' && c <= '9'); });
   return name;
-}
-
-std::string without_version(const std::string& text, const std::string& version) {
-  return absl::StrReplaceAll(text, {{version, "\n"}});
-}
-
-// A single letter, as in "v5.1", is too little to identify a series of rollouts.
-bool has_word(const std::string& name) {
-  return std::ranges::count_if(name, [](unsigned char c) { return std::isalpha(c) != 0; }) > 1;
 }
 
 }  // namespace
@@ -73,16 +63,9 @@ bool Drain::is_abandoned(const KeyValue& plan) const {
   return !has_instance && (plan.value.empty() || plan.create_revision > mod_revision);
 }
 
-bool Drain::is_same_work(const KeyValue& plan, const Drain& later,
-                         const std::string& later_version) const {
+bool Drain::is_same_work(const Drain& later) const {
   if (have_common_digest(script, later.script) || have_common_digest(check, later.check))
     return true;
-  // A pipeline may name each plan after its version. Equal names without the version then match.
-  const std::optional<StoredPlan> own = StoredPlan::decode(plan.value);
-  if (!is_work_known() && own) {
-    const std::string stem = without_version(rollout, own->terms.version);
-    if (has_word(stem) && stem == without_version(later.rollout, later_version)) return true;
-  }
   // With no check to compare, only names such as release-41 and release-42 connect the two plans.
   return check.empty() && without_numbers(rollout) == without_numbers(later.rollout);
 }
@@ -90,7 +73,7 @@ bool Drain::is_same_work(const KeyValue& plan, const Drain& later,
 std::vector<std::string> digests_of(const std::string& command, const std::string& version) {
   if (command.empty() || version.empty()) return {};
   const std::string whole = std::to_string(crc32c(command));
-  return {whole, std::to_string(crc32c(without_version(command, version)))};
+  return {whole, std::to_string(crc32c(absl::StrReplaceAll(command, {{version, "\n"}})))};
 }
 
 bool has_replaced(const KeyValue& plan, std::int64_t round, const KeyValue& other_plan,

@@ -47,12 +47,8 @@ struct Drain {
   // Whether both the instance and the plan are gone, so that nothing is left to wait for. `plan` is
   // the result of reading plan_key(). A plan created after the drain merely reuses the name.
   bool is_abandoned(const KeyValue& plan) const;
-  // Whether the run has recorded a digest of its script or of its health check.
-  bool is_work_known() const { return !script.empty() || !check.empty(); }
-  // Whether the run `later` does the same work as this run, so that its success repairs this run's
-  // failure. `plan` is the result of reading plan_key().
-  bool is_same_work(const KeyValue& plan, const Drain& later,
-                    const std::string& later_version) const;
+  // Whether the run `later` does the same work, so that its success repairs this run's failure.
+  bool is_same_work(const Drain& later) const;
 };
 
 // Identifies a command without storing it. One digest leaves out the version, since a pipeline may

@@ -103,12 +103,10 @@ class Drains(Machine):
             self.assertGreaterEqual(count, 2)
             self.do("put", key, value)
 
-        fail_unrecorded("shop-3fa9c1e", "3fa9c1e")
+        fail_unrecorded("shop-41", "41")
         self.assertEqual(deploy("openssl-3.0.17", "3.0.17"), [])
-        self.assertIn("if the later rollout openssl-3.0.17 is the repair, use conclave override --host 127.0.0.7 --clear", self.advice())
-        self.assertEqual(deploy("shop-b72d04a", "b72d04a"), ["127.0.0.7:80"])
-        fail_unrecorded("v-c0ffee", "c0ffee")
-        self.assertEqual(deploy("v-firmware", "firmware"), [])
+        self.assertIn("left drained by the rollout shop-41", self.advice())
+        self.assertEqual(deploy("shop-42", "42"), ["127.0.0.7:80"])
 
     def test_a_plan_that_goes_on_beside_another_keeps_its_drain(self) -> None:
         self.order("start", "--version", "v1")

@@ -57,10 +57,6 @@ std::string how_to_end(const KeyCache& keys, const StoreState& state, const roll
   const auto plan = rollout::StoredPlan::decode(keys.entry(drain.plan_key()).value);
   if (!plan) return "that rollout is deleted, so " + clear;
   const std::string later = successor_of(keys, state, drain.rollout, drain.id);
-  if (!later.empty() && !plan->aborted && !drain.is_work_known()) {
-    return "its script is not recorded, so if the later rollout " + later + " is the repair, " +
-           clear + " once the host has succeeded there";
-  }
   std::string cure = how_the_rollout_ends(keys, drain, *plan, later);
   const auto* const record = state.find<RolloutRecord>(Section::rollouts, drain.rollout);
   const bool is_stopped =

@@ -631,7 +631,7 @@ std::string DrainMachine::restored_value(const DrainTarget& target, const TxnRes
       const bool is_replaced =
           !config_.holder.version.empty() &&
           rollout::has_replaced(key_in(response, drain_.plan_key()), config_.holder.round, plan,
-                                drain.is_same_work(plan, drain_, config_.holder.version));
+                                drain.is_same_work(drain_));
       if (!plan.value.empty() && !is_replaced) continue;
       compares.push_back(modified_at(plan.key, plan.mod_revision));
     }
