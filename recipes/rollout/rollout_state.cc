@@ -1,7 +1,6 @@
 #include "conclave/rollout/rollout_state.h"
 
 #include <algorithm>
-#include <array>
 #include <functional>
 #include <map>
 #include <ranges>
@@ -9,6 +8,7 @@
 #include <tuple>
 #include <utility>
 
+#include "conclave/base/printing.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/orders/orders.h"
@@ -710,25 +710,15 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
 }  // namespace rollout
 
 std::string_view name_of(RolloutState::Outcome outcome) {
-  static constexpr std::array<std::string_view, 5> kNames{"under_way", "succeeded", "some_failed",
-                                                          "stopped", "aborted"};
-  return kNames.at(static_cast<std::size_t>(outcome));
+  return enumerator_name(outcome);
 }
 
 std::string_view name_of(RolloutReason reason) {
-  static constexpr std::array<std::string_view, 24> kNames{
-      "no_plan",       "not_standing",   "other_machine", "done",       "skipped",
-      "failed",        "aborted",        "stopped",       "paused",     "held",
-      "window_closed", "canaries_first", "wave_at_work",  "soaking",    "waves_over",
-      "full",          "zone_full",      "queued",        "rechecking", "keep_up",
-      "not_listed",    "no_drain_host",  "group_busy",    "group_short"};
-  return kNames.at(static_cast<std::size_t>(reason));
+  return reason == RolloutReason::other_host ? "other_machine" : enumerator_name(reason);
 }
 
 std::string_view name_of(RolloutHost::State state) {
-  static constexpr std::array<std::string_view, 7> kNames{"running", "overdue", "failed", "waiting",
-                                                          "due",     "skipped", "done"};
-  return kNames.at(static_cast<std::size_t>(state));
+  return enumerator_name(state);
 }
 
 }  // namespace conclave

@@ -9,19 +9,27 @@
 #include <system_error>
 
 #include <absl/time/civil_time.h>
+#include <absl/time/clock.h>
 
 #include "conclave/base/text/letter_case.h"
 
 namespace conclave::rollout {
 namespace {
 
+// Returns a time in the middle of this year and one at its end, since zones change their rules.
+std::array<absl::Time, 2> seasons() {
+  const absl::CivilYear year = absl::ToCivilYear(absl::Now(), absl::UTCTimeZone());
+  const absl::Time january = absl::FromCivil(year + 1, absl::UTCTimeZone());
+  return {january, january - absl::Hours(24 * 182)};
+}
+
 // Returns this host's time zone. Abseil silently uses UTC if the zone's file is missing, or if
 // TZ is a rule such as "CET-1CEST,M3.5.0,M10.5.0/3" instead of a name. This fails in both cases.
 Result<absl::TimeZone, std::string> zone_of_host() {
   const absl::TimeZone zone = absl::LocalTimeZone();
   if (zone != absl::UTCTimeZone()) return zone;
-  for (const int month : {1, 7}) {
-    const std::time_t time = absl::ToTimeT(absl::FromCivil(absl::CivilDay(2026, month, 1), zone));
+  for (const absl::Time season : seasons()) {
+    const std::time_t time = absl::ToTimeT(season);
     std::tm shown{};
     if (::localtime_r(&time, &shown) != nullptr && shown.tm_gmtoff != 0) {
       return std::string("the local time zone cannot be read: let TZ name one, as Europe/Berlin");
@@ -81,10 +89,8 @@ std::string local_zone_name() {
 }
 
 bool has_same_clocks(const absl::TimeZone& one, const absl::TimeZone& other) {
-  return std::ranges::all_of(std::array{1, 7}, [&](int month) {
-    const absl::CivilDay day(2026, month, 1);
-    return absl::FromCivil(day, one) == absl::FromCivil(day, other);
-  });
+  return std::ranges::all_of(seasons(),
+                             [&](absl::Time time) { return one.At(time).cs == other.At(time).cs; });
 }
 
 }  // namespace conclave::rollout

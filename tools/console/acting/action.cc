@@ -1,9 +1,9 @@
 #include "conclave/console/acting/action.h"
 
 #include <algorithm>
-#include <array>
 #include <functional>
 
+#include "conclave/base/printing.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/console/acting/silencing.h"
 #include "conclave/registry/entries.h"
@@ -16,13 +16,6 @@ namespace conclave::console {
 namespace {
 
 using ActionKind = Action::Kind;
-
-// In the order of Action::Kind.
-constexpr std::array<std::string_view, 25> kActionNames{
-    "break_lock", "hand_over",  "release",      "forget",   "set_limit", "freeze",     "unfreeze",
-    "retry_task", "pause",      "abort",        "resume",   "forgive",   "hold",       "unhold",
-    "skip",       "retry",      "release_host", "retire",   "drain",     "set_weight", "clear",
-    "drain_host", "clear_host", "silence",      "unsilence"};
 
 // These actions compare the key's create revision, because a holder may rewrite its key's value.
 bool is_about_turn(const Action& action) {
@@ -106,7 +99,7 @@ CommandParts command_parts(const Action& action) {
     default:
       break;
   }
-  const std::string order(kActionNames.at(static_cast<std::size_t>(action.kind)));
+  const std::string order(enumerator_name(action.kind));
   CommandParts parts{{"rollout", order}, {name}};
   if (action.kind >= ActionKind::hold) parts.operands.push_back(action.target);
   return parts;
@@ -115,9 +108,7 @@ CommandParts command_parts(const Action& action) {
 }  // namespace
 
 std::optional<Action::Kind> action_kind(std::string_view name) {
-  const auto* const found = std::ranges::find(kActionNames, name);
-  if (found == kActionNames.end()) return std::nullopt;
-  return static_cast<ActionKind>(found - kActionNames.begin());
+  return enumerator_named<ActionKind>(name);
 }
 
 std::vector<std::string> prefixes_of(const Action& action) {

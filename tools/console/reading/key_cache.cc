@@ -115,10 +115,9 @@ void CachedStore::txn(Txn txn, Instant /*deadline*/, Done<TxnResult> done) {
 
 void CachedStore::leases(Instant /*deadline*/, Done<std::vector<LeaseId>> done) {
   std::vector<LeaseId> ids;
-  for (auto each = cached_.values.lower_bound(leased_prefix_);
-       each != cached_.values.end() && each->first.starts_with(leased_prefix_); ++each) {
-    const auto fields = session::Fields::of(each->second.value);
-    ids.push_back(fields.number("broken_lease", each->second.lease).value_or(0));
+  for (const KeyValue& kv : cached_.below(leased_prefix_)) {
+    const auto fields = session::Fields::of(kv.value);
+    ids.push_back(fields.number("broken_lease", kv.lease).value_or(0));
   }
   done(std::move(ids));
 }

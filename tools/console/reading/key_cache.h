@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <ranges>
 #include <string>
 #include <string_view>
 
@@ -34,6 +35,12 @@ struct KeyCache {
 
   // Returns the cached key. An absent key has an empty value and revisions of 0.
   const KeyValue& entry(std::string_view key) const;
+  // Returns the cached keys that begin with `prefix`, in order.
+  auto below(std::string_view prefix) const {
+    const std::string end = prefix_end(std::string(prefix));
+    const auto last = prefix.empty() ? values.end() : values.lower_bound(end);
+    return std::ranges::subrange(values.lower_bound(prefix), last) | std::views::values;
+  }
 };
 
 // A Store that serves reads from a KeyCache, so that the recipes' own functions can decode the

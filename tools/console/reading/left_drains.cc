@@ -125,19 +125,17 @@ bool lacks_instances(const KeyCache& keys, const std::string& service,
   const auto is_awaited = [&](const rollout::Drain& other) {
     return other.is_same_run(drain) && !other.is_late;
   };
-  const std::string prefix = registry::service_prefix(service);
   std::int64_t lack = 0;
-  for (auto each = keys.values.lower_bound(prefix);
-       each != keys.values.end() && each->first.starts_with(prefix); ++each) {
-    const auto name = registry::parse_key(each->first);
+  for (const KeyValue& kv : keys.below(registry::service_prefix(service))) {
+    const auto name = registry::parse_key(kv.key);
     if (!name) continue;
     if (name->kind == registry::EntryName::Kind::override_) {
-      lack += std::ranges::count_if(rollout::drains_in(each->second), is_awaited);
+      lack += std::ranges::count_if(rollout::drains_in(kv), is_awaited);
       continue;
     }
     // An instance behind NAT or under an alias is known only by its drain.
     const KeyValue& decided = keys.entry(registry::override_key(service, name->id));
-    if (registry::is_instance_on(*name, each->second, drain.host) ||
+    if (registry::is_instance_on(*name, kv, drain.host) ||
         std::ranges::any_of(rollout::drains_in(decided), is_of_run)) {
       --lack;
     }
@@ -150,13 +148,12 @@ bool lacks_instances(const KeyCache& keys, const std::string& service,
 // before the upgrade.
 void find_absent_instances(const KeyCache& keys, std::set<std::string> rollouts,
                            std::vector<Finding>& found) {
-  for (auto each = keys.values.lower_bound(registry::registry_prefix());
-       !rollouts.empty() && each != keys.values.end() && each->first.starts_with(roots::kServices);
-       ++each) {
-    if (!each->first.ends_with("/override")) continue;
-    const auto name = registry::parse_key(each->first);
+  for (const KeyValue& kv : keys.below(roots::kServices)) {
+    if (rollouts.empty()) return;
+    if (!kv.key.ends_with("/override")) continue;
+    const auto name = registry::parse_key(kv.key);
     if (!name || keys.values.contains(registry::instance_key(name->service, name->id))) continue;
-    for (const rollout::Drain& drain : rollout::drains_in(each->second)) {
+    for (const rollout::Drain& drain : rollout::drains_in(kv)) {
       if (!rollouts.contains(drain.rollout) || drain.is_late) continue;
       if (drain.is_attended(keys.entry(drain.permit_key()))) continue;
       if (!lacks_instances(keys, name->service, drain)) continue;
@@ -184,11 +181,9 @@ std::vector<Finding> find_left_drains(const KeyCache& keys, const StoreState& st
     drains.report(Section::services, name, "lacks an instance: ", found);
   }
   for (const auto& [name, item] : state[Section::elections]) {
-    const std::string prefix = election::Keys(name).drains;
     UnattendedDrains drains(keys, state);
-    for (auto each = keys.values.lower_bound(prefix);
-         each != keys.values.end() && each->first.starts_with(prefix); ++each) {
-      drains.add("the candidate on " + registry::host_mark_of(each->second).host, each->second);
+    for (const KeyValue& kv : keys.below(election::Keys(name).drains)) {
+      drains.add("the candidate on " + registry::host_mark_of(kv).host, kv);
     }
     drains.report(Section::elections, name, "avoids a candidate: ", found);
   }

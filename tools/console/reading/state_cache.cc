@@ -315,10 +315,9 @@ void StateCache::decode(Section section, const std::string& name, std::int64_t n
 void StateCache::decode_silences(std::int64_t now_ms) {
   touch_all();
   state_.silences.clear();
-  for (auto each = keys_.values.lower_bound(roots::kSilences);
-       each != keys_.values.end() && each->first.starts_with(roots::kSilences); ++each) {
-    const std::optional<ProblemId> id = ProblemId::of_key(each->first);
-    const std::optional<Silence> silence = Silence::decode(each->second);
+  for (const KeyValue& kv : keys_.below(roots::kSilences)) {
+    const std::optional<ProblemId> id = ProblemId::of_key(kv.key);
+    const std::optional<Silence> silence = Silence::decode(kv);
     if (!id || !silence) continue;
     if (may_restart_leases(state_.cluster)) {
       if (now_ms >= silence->until_ms + kClockMarginMs) continue;
@@ -354,9 +353,7 @@ void StateCache::decode_queue(const std::string& name, std::int64_t now_ms) {
   if (state_.unknown.erase({Section::elections, name}) > 0) touch(Section::elections);
   if (!keys_.visibility.shows(prefix)) {
     // An election that has ended leaves keys behind, but no entry of a candidate.
-    const std::string entries = election::Keys(name).entries;
-    const auto first = keys_.values.lower_bound(entries);
-    const bool runs = first != keys_.values.end() && first->first.starts_with(entries);
+    const bool runs = !keys_.below(election::Keys(name).entries).empty();
     if (runs || is_expected(Section::elections, name)) hide(Section::elections, name, prefix);
     return;
   }
@@ -408,10 +405,7 @@ void StateCache::decode_service(const std::string& name, std::int64_t now_ms) {
   ServiceRecord service{directory->service(name)};
   const std::string prefix = registry::service_prefix(name);
   std::vector<const KeyValue*> keys;
-  for (auto each = keys_.values.lower_bound(prefix);
-       each != keys_.values.end() && each->first.starts_with(prefix); ++each) {
-    keys.push_back(&each->second);
-  }
+  for (const KeyValue& kv : keys_.below(prefix)) keys.push_back(&kv);
   service.lost = registry::Census(keys, keys_.cluster_id).lost();
   const bool is_empty = service.view->instances().empty();
   const auto* earlier = state_.find<ServiceRecord>(Section::services, name);

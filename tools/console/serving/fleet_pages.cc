@@ -218,13 +218,12 @@ Json absent_instances(const Model& model, const PageQuery& query) {
                                  ? registry::registry_prefix()
                                  : registry::service_prefix(query.name);
   Json out = {{"total", 0}, {"items", Json::array()}};
-  for (auto each = cached.values.lower_bound(prefix);
-       each != cached.values.end() && each->first.starts_with(prefix); ++each) {
-    const auto name = registry::parse_key(each->first);
+  for (const KeyValue& kv : cached.below(prefix)) {
+    const auto name = registry::parse_key(kv.key);
     if (!name || name->kind != registry::EntryName::Kind::override_) continue;
     if (cached.values.contains(registry::instance_key(name->service, name->id))) continue;
-    const auto decided = registry::decode_override(each->second);
-    const std::string host = registry::host_mark_of(each->second).host;
+    const auto decided = registry::decode_override(kv);
+    const std::string host = registry::host_mark_of(kv).host;
     if (!decided || (is_of_host && host != query.name)) continue;
     if (!matches(name->service, query.filter) && !matches(name->id, query.filter)) continue;
     out["total"] = out["total"].get<std::size_t>() + 1;

@@ -130,10 +130,9 @@ Json permits_json(const KeyCache& cached, const std::string& name, const Semapho
                   std::size_t rows) {
   const semaphore::Keys keys(name);
   std::map<std::string, const KeyValue*> stored;  // by id
-  for (auto each = cached.values.lower_bound(keys.holders);
-       each != cached.values.end() && each->first.starts_with(keys.holders); ++each) {
-    if (const auto holder = semaphore::Holder::decode(keys, each->second)) {
-      stored.emplace(holder->run, &each->second);
+  for (const KeyValue& kv : cached.below(keys.holders)) {
+    if (const auto holder = semaphore::Holder::decode(keys, kv)) {
+      stored.emplace(holder->run, &kv);
     }
   }
   std::vector<PermitHolder> holders = state.holders;

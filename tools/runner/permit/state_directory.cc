@@ -109,28 +109,16 @@ Result<std::optional<std::string>> StateDirectory::read(const std::string& name)
 }
 
 Result<void> StateDirectory::write(const std::string& name, std::string_view bytes) {
-  const fs::path fresh = successor_path(path_of(name));
-  Result<void> done = write_synced(fresh, bytes);
   // Ignore the umask, so that the runner can read a file that its command wrote under sudo. The
   // directory's mode keeps other users out.
   const mode_t mode = has_private_files_ ? 0600 : 0644;
-  if (done && ::chmod(fresh.c_str(), mode) != 0) done = cannot_use(fresh, errno);
-  if (done) done = rename_over(fresh, path_of(name));
-  if (done) return sync();
-  ::unlink(fresh.c_str());
-  return done;
+  return replace_durably(path_of(name), bytes, mode, successor_path(path_of(name)));
 }
 
 Result<void> StateDirectory::remove(const std::string& name) {
   const fs::path file = path_of(name);
-  if (::unlink(file.c_str()) == 0) return sync();
+  if (::unlink(file.c_str()) == 0) return sync_directory_of(file);
   return errno == ENOENT ? Result<void>() : cannot_use(file, errno);
-}
-
-Result<void> StateDirectory::sync() const {
-  const UniqueFd directory(::open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!directory.valid() || ::fsync(directory.get()) != 0) return cannot_use(path_, errno);
-  return {};
 }
 
 }  // namespace conclave::runner

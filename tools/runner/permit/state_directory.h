@@ -47,7 +47,6 @@ class StateDirectory final : public Disk, public PermitLock {
 
  private:
   Result<std::string> own_number();
-  Result<void> sync() const;
 
   std::filesystem::path path_;
   UniqueFd lock_{};

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/os/this_machine.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/url.h"
 #include "conclave/client/api_call.h"
@@ -26,12 +27,6 @@ namespace {
 constexpr std::uint64_t kHealthyMemberLag = 5000;
 constexpr std::chrono::milliseconds kFingerprintTimeout(1000);
 
-// Whether `host` is a loopback or wildcard address.
-bool leads_to_asker(const std::string& host) {
-  return host.starts_with("127.") || host == "::1" || host == "localhost" || host == "0.0.0.0" ||
-         host == "::";
-}
-
 Result<HostPort> address_in_url(const std::string& url) {
   return parse_host_port(url.substr(url.rfind('/') + 1));
 }
@@ -48,7 +43,7 @@ std::vector<std::string> hosts_of_member(const etcdserverpb::Member& member, boo
   std::vector<std::string> hosts;
   for (const auto& [name, may] : may_be_loopback) {
     for (std::string& host : with_addresses(registry::canonical_host(name))) {
-      if (may || !host.starts_with("127.")) hosts.push_back(std::move(host));
+      if (may || !is_loopback(host)) hosts.push_back(std::move(host));
     }
   }
   return hosts;
@@ -94,7 +89,7 @@ class MemberSurveyor {
       Match& best = matches.emplace_back(Match::no);
       for (const std::string& host : member.hosts) {
         best = std::max(best, match(machine_, {.host = host}));
-        is_on_loopback = is_on_loopback && leads_to_asker(host);
+        is_on_loopback = is_on_loopback && (is_loopback(host) || is_wildcard_host(host));
       }
     }
     group_.mark_own(matches);

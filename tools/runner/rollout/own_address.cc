@@ -107,8 +107,9 @@ std::vector<std::string> own_containers() {
   std::map<ino_t, std::string> fingerprints;
   std::vector<std::string> names;
   std::error_code error;
-  for (const auto& entry : std::filesystem::directory_iterator("/proc", error)) {
-    const std::string pid = entry.path().filename();
+  for (std::filesystem::directory_iterator entry("/proc", error), end; !error && entry != end;
+       entry.increment(error)) {
+    const std::string pid = entry->path().filename();
     const ino_t network = network_of_process(pid);
     if (network == 0 || network == own || !has_ancestor_in(own, pid)) continue;
     if (!fingerprints.contains(network)) add_addresses_of_process(pid, names);

@@ -12,6 +12,7 @@
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/last_output.h"
 #include "conclave/registry/host_match.h"
+#include "conclave/rollout/location/name_finder.h"
 #include "conclave/rollout/plan/windows.h"
 
 namespace conclave::runner {
@@ -45,10 +46,6 @@ bool is_unfinished_here(const RolloutRun& run, const std::string& machine) {
   return run.phase != RunPhase::ended && is_same_but_for_host_name(run.machine_id, machine);
 }
 
-std::string without_domain(const std::string& host_name) {
-  return registry::canonical_host(host_name.substr(0, host_name.find('.')));
-}
-
 }  // namespace
 
 // Hosts cloned with their /etc/machine-id may share a state directory. So without --id, a saved run
@@ -70,7 +67,7 @@ std::string RolloutHostMachine::keep_former_name(Disk& disk, RolloutHostOptions&
     const std::string id = rollout::SavedPermit::decode((*run)->permit).value().holder.id;
     const bool was_host_name = (*run)->machine_id.starts_with(id + "-");
     if (!was_host_name || RolloutRun::files(disk, options.rollout, id).run_name() != file) continue;
-    if (without_domain(id) != without_domain(request.id)) {
+    if (rollout::first_label(id) != rollout::first_label(request.id)) {
       const std::string cause = id +
                                 " has not finished its run; if that is this host's former name, "
                                 "run this line once with --id ";

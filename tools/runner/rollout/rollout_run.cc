@@ -1,26 +1,18 @@
 #include "conclave/runner/rollout/rollout_run.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include <sys/wait.h>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
+#include "conclave/base/printing.h"
 #include "conclave/session/fields.h"
 
 namespace conclave::runner {
-namespace {
 
 using RunKind = RolloutResult::Kind;
-
-// In the order of the enumerators.
-constexpr std::array<std::string_view, 5> kPhaseWords{"working", "rebooting", "checking", "ending",
-                                                      "ended"};
-constexpr std::array<std::string_view, 4> kResultWords{"success", "postponed", "failure", "broken"};
-
-}  // namespace
 
 PermitFiles RolloutRun::files(Disk& disk, const std::string& rollout, const std::string& id) {
   return {disk, std::string(kFilePrefix) + hex(crc32c(rollout)) + "-" + hex(crc32c(id))};
@@ -160,23 +152,23 @@ std::string RolloutRun::encode() const {
   fields.set("needs_reboot", needs_reboot ? 1 : 0);
   fields.set("has_booted", has_booted ? 1 : 0);
   fields.set("starts", starts);
-  fields.set("phase", std::string(kPhaseWords.at(static_cast<std::size_t>(phase))));
-  fields.set("result", std::string(kResultWords.at(static_cast<std::size_t>(result.kind))));
+  fields.set("phase", std::string(enumerator_name(phase)));
+  fields.set("result", std::string(enumerator_name(result.kind)));
   return with_checksum(session::Fields::of(session::encode_record(*this, fields)));
 }
 
 std::optional<RolloutRun> RolloutRun::decode(std::string_view text) {
   const std::optional<session::Fields> fields = verified_fields(text);
   if (!fields || !RolloutPermit::restore(fields->text("permit"))) return std::nullopt;
-  const auto* const phase = std::ranges::find(kPhaseWords, fields->text("phase"));
-  const auto* const kind = std::ranges::find(kResultWords, fields->text("result"));
-  if (phase == kPhaseWords.end() || kind == kResultWords.end()) return std::nullopt;
-  return session::decode_record(
-      *fields, RolloutRun{.needs_reboot = fields->text("needs_reboot") == "1",
-                          .has_booted = fields->text("has_booted") == "1",
-                          .starts = fields->number("starts").value_or(1),
-                          .phase = static_cast<Phase>(phase - kPhaseWords.begin()),
-                          .result = {static_cast<RunKind>(kind - kResultWords.begin())}});
+  const auto phase = enumerator_named<Phase>(fields->text("phase"));
+  const auto kind = enumerator_named<RunKind>(fields->text("result"));
+  if (!phase || !kind) return std::nullopt;
+  return session::decode_record(*fields,
+                                RolloutRun{.needs_reboot = fields->text("needs_reboot") == "1",
+                                           .has_booted = fields->text("has_booted") == "1",
+                                           .starts = fields->number("starts").value_or(1),
+                                           .phase = *phase,
+                                           .result = {*kind}});
 }
 
 }  // namespace conclave::runner

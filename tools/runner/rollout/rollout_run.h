@@ -30,12 +30,12 @@ struct RolloutRun {
   static constexpr std::string_view kFilePrefix = "rollout-";
   static PermitFiles files(Disk& disk, const std::string& rollout, const std::string& id);
 
-  enum class Phase : std::uint8_t {
-    working,    // the command has yet to run or to resume
-    rebooting,  // the command has ended, and the host has not rebooted since
-    checking,   // the command has succeeded, and the host must pass its check
-    ending,     // the run is over, but the store may not have `result` yet
-    ended,      // the store has `result`; the record is kept in case the store is restored
+  enum class Phase : std::uint8_t {  // stored by name
+    working,                         // the command has yet to run or to resume
+    rebooting,                       // the command has ended, and the host has not rebooted since
+    checking,                        // the command has succeeded, and the host must pass its check
+    ending,                          // the run is over, but the store may not have `result` yet
+    ended,  // the store has `result`; the record is kept in case the store is restored
   };
   std::string permit{};   // the encoded permit, from RolloutPermit::saved
   std::string version{};  // the version to install; empty if the plan has no version
