@@ -21,7 +21,10 @@ endif()
 if(CONCLAVE_HAS_COMMAND)
   install(TARGETS conclave RUNTIME COMPONENT programs)
   install(DIRECTORY ${PROJECT_SOURCE_DIR}/hooks DESTINATION ${CMAKE_INSTALL_DATADIR}/conclave
-          USE_SOURCE_PERMISSIONS COMPONENT programs)
+          USE_SOURCE_PERMISSIONS COMPONENT programs REGEX "/redis/periodic[.]sh$" EXCLUDE)
+  # In the source, that file is a link. A copy lets each folder of hooks work by itself.
+  install(FILES ${PROJECT_SOURCE_DIR}/hooks/postgresql/periodic.sh DESTINATION ${CMAKE_INSTALL_DATADIR}/conclave/hooks/redis
+          COMPONENT programs)
 endif()
 
 # A program that asks for a release also accepts the later ones.

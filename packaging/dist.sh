@@ -18,6 +18,6 @@ packaging/check_runtime.sh "$build/$name"/conclave{,d}
 glibc=$(packaging/needed_glibc.sh "$build/$name"/conclave{,d})
 echo "dist: the programs need glibc $glibc or later"
 packaging/documents.sh "$build/$name"
-cp -r LICENSE hooks packaging/{systemd,monitoring,needrestart} "$build/$name"
+cp -rL LICENSE hooks packaging/{systemd,monitoring,needrestart} "$build/$name"
 tar -C "$build" --owner=0 --group=0 --numeric-owner --sort=name -czf "$build/$name.tar.gz" "$name"
 echo "$build/$name.tar.gz"

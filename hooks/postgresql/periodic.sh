@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2034  # The monitor uses the variables.
 # Runs `test_readiness` once a minute in the background, and turns its findings into warnings. The tests never delay or fail a check.
-# Each folder of hooks must work by itself, so those for PostgreSQL and Redis both have this file.
+# The folder for Redis has a link to this file. An install replaces the link by a copy, so that each folder works by itself.
 
 TEST_INTERVAL_S=60
 RETEST_INTERVAL_S=8
@@ -66,8 +66,8 @@ take_findings() {
   for text in "${!still_found[@]}"; do found_since[$text]=${still_found[$text]}; done
 }
 
-# Sets `readiness_warnings` to lines for the report. The arguments are the role and the leader. The tests get `peers`, the servers that
-# this one might have to follow. Without the file of the candidates, only the leader is known. Call read_clock first.
+# Sets `readiness_warnings` to lines for the report. The arguments are the role, the leader, and anything else whose change calls for a test.
+# The tests get `peers`, the servers that this server might have to follow. Without CONCLAVE_CANDIDATES, that is the leader. Call read_clock first.
 watch_readiness() {
   local findings=
   peers=()

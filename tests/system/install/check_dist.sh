@@ -16,6 +16,7 @@ mkdir -p "$root/tmp"
 tar -C "$root" --strip-components=1 -xzf "$tarball"
 diff -r docs "$root/docs"
 diff -r hooks "$root/hooks"
+test -z "$(find "$root/hooks" -type l)"
 test -x "$root/hooks/postgresql/on-leader"
 for program in conclaved conclave; do
   newest=$(packaging/needed_glibc.sh "$root/$program")
