@@ -61,6 +61,7 @@ gather_facts() (
     yes_or_no has_user_data has_user_data
     return
   fi
+  yes_or_no is_restored is_marked_as_restored
   yes_or_no logs_hints test "${control[wal_log_hints setting]} ${control[Data page checksum version]}" != 'off 0'
   if [[ ! -e $data/backup_label && ${control[Database cluster state]} != *recovery ]]; then echo was_primary=yes; fi
   read_last_record || return 0

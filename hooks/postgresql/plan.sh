@@ -35,6 +35,8 @@ plan_following() {
     fi
   elif [[ -n $timeline ]] && [[ $history != "${fact[history]:-}"* || ($timeline != "${fact[leader_timeline]}" && -z $fork) ]]; then
     echo "clone $unrelated"
+  elif [[ ${fact[is_restored]:-} == yes || $history =~ \ restored(\;#[^\;]*)*\;$timeline\  ]]; then
+    echo "clone a restored backup has written other WAL on this server's timeline"
   elif [[ $timeline == "${fact[leader_timeline]}" && ${fact[was_primary]:-} == yes ]]; then
     # Both have been primaries on one timeline.
     echo "clone $unrelated"

@@ -98,13 +98,14 @@ has_commits_since() {
 
 # Two servers that are promoted without knowing of each other choose the same number for their new timelines, and may
 # even branch off at the same position. PostgreSQL copies the present timeline's history into the new one, so a comment
-# that is added before the promotion tells the two apart.
+# that is added before the promotion tells the two apart. $1 may add a word to that comment.
+# shellcheck disable=SC2120  # restore.sh gives the argument.
 sign_next_timeline() {
   local file uuid earlier=
   find_last_history
   if [[ -e $file ]]; then earlier=$(exec "${as_owner[@]}" cat "$file")$'\n'; fi
   read -r uuid < /proc/sys/kernel/random/uuid
-  write_file "$file" <<< "$earlier# promotion $uuid"
+  write_file "$file" <<< "$earlier# promotion $uuid${1:+ $1}"
 }
 
 # Sets `file` to the history of the latest timeline. The first timeline has such a file only once it has been signed.

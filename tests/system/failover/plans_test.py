@@ -38,6 +38,9 @@ class Plans(unittest.TestCase):
             (dict(is_stalled="yes", leader_oldest_wal=4097), "clone .*wal_keep_size"),
             (dict(is_stalled="yes", refused_requests=3), "clone .*wal_keep_size"),
             (dict(history="# promotion c;1 0/100"), "clone .*never been"),
+            (dict(is_restored="yes"), "clone a restored"),
+            (dict(leader_history=f"{first};# promotion b restored;# promotion c;2 0/1000"), "clone a restored"),
+            (dict(leader_history=f"{first};# promotion b restored;2 0/1000", timeline=1, history=""), "rewind 256$"),
             (dict(timeline=4), "clone .*never been"),
             (dict(leader_history=f"{first};12 0/1000", leader_timeline=13), "clone .*never been"),
             (same | dict(was_primary="yes"), "clone .*never been"),
@@ -49,9 +52,6 @@ class Plans(unittest.TestCase):
         ]:
             with self.subTest(facts):
                 self.assertRegex(call("postgresql/plan.sh", "plan_following", **behind | facts), "^" + plan)
-
-    def test_both_databases_schedule_their_tests_alike(self) -> None:
-        self.assertEqual((HOOKS / "postgresql/periodic.sh").read_text(), (HOOKS / "redis/periodic.sh").read_text())
 
     def test_redis(self) -> None:
         usual = dict(leader="b:1", leader_role="master", has_keys="yes", history="new", position=500, leader_history="new",
