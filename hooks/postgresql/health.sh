@@ -24,12 +24,12 @@ EXEMPTIONS="SELECT concat(bool_or(coalesce(rolname, session_user) = session_user
 
 # Cheap enough for every second. `read_state` parses the row.
 STATE_QUERY="SELECT pg_is_in_recovery(), $POSITION, $REPLAY_LAG, CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,
-  (SELECT count(*) FROM pg_stat_get_wal_senders()), pid, sender_host || ':' || sender_port,
+  (SELECT count(*) || '|' || count(*) FILTER (WHERE sync_priority > 0) FROM pg_stat_get_wal_senders()), pid, sender_host || ':' || sender_port,
   greatest(extract(epoch FROM now() - last_msg_receipt_time), 0)::int,
   $COMMIT_LEVEL, translate(current_setting('synchronous_standby_names'), chr(9) || chr(10), '  ')
   FROM (SELECT) one LEFT JOIN pg_stat_wal_receiver ON status = 'streaming'"
 read_state() {
-  IFS='|' read -r in_recovery position replay_lag is_paused senders receiver upstream silence_s commit_level standby_names <<< "$1"
+  IFS='|' read -r in_recovery position replay_lag is_paused senders confirmers receiver upstream silence_s commit_level standby_names <<< "$1"
 }
 
 # After this long without a message, a standby tests whether the leader can still be reached.
@@ -74,11 +74,15 @@ DETAILS_QUERY="SELECT CASE WHEN pg_is_in_recovery() THEN $REPLAY_IS_BLOCKED END,
   (SELECT string_agg(substr(slot_name, 19), ' ') FROM pg_replication_slots WHERE slot_name ~ '^conclave_archived_[0-9]+\$'),
   (SELECT count(DISTINCT (client_addr, application_name)) FILTER (WHERE sync_priority > 0) || '|' || count(*) FILTER (WHERE sync_priority = 0)
     FROM $LIVE_REPLICAS), ($LAST_REPLIES), ($EXEMPTIONS),
+  (SELECT count(*) || '|' || concat(translate(min(application_name), '|', ' ')) FROM pg_stat_replication WHERE sync_priority > 0 AND NOT $IS_STANDBY),
+  (SELECT count(*) FROM pg_replication_slots WHERE active AND slot_type = 'logical'),
+  CASE WHEN pg_is_in_recovery() THEN (SELECT received_tli FROM pg_stat_wal_receiver)
+    ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int END,
   current_setting('wal_level'), current_setting('max_wal_senders')::int >= 2, current_setting('listen_addresses'), $REPLICA_NAME"
 read_details() {
   local replies
   IFS='|' read -r is_blocked startup idle_slots archived_timelines synchronous_count other_count replies is_exempt exempted \
-    wal_level has_senders listens replica_name <<< "$1"
+    foreign_count foreign_name consumers own_timeline wal_level has_senders listens replica_name <<< "$1"
   note_replies "$replies"
   is_replaced=
   if runs_replaced_program; then is_replaced=yes; fi
@@ -135,6 +139,9 @@ list_copies() {
     if [[ $role == leader ]] && ((wanted > 1)); then list_future_acknowledgers; fi
   elif ((copies < wanted)); then
     judge_copies "$wanted" "$level" "$names"
+  elif [[ -n ${commit_level:-} ]] && ((wanted > 1 && copies - foreign_count < wanted)); then
+    echo "warning [foreign_stream] \"$foreign_name\" confirms commits but is no replica, so a crash can leave no primary;" \
+      "let synchronous_standby_names match only the candidates"
   elif [[ -n ${commit_level:-} && -n $exempted ]] && ((wanted > 1)); then
     # Such sessions have chosen to risk their last commits. But while replicas are missing, the setting is a way to go on alone.
     if lacks_acknowledgers; then
@@ -144,6 +151,7 @@ list_copies() {
       echo "warning [async_commits] a failover can lose the last commits, because synchronous_commit is off for $exempted"
     fi
   fi
+  copies=$((copies > ${foreign_count:-0} ? copies - ${foreign_count:-0} : 1))
   if [[ $role == leader ]] && [[ -n ${commit_level:-} || $copies -lt $wanted ]]; then
     echo "copies $((copies < ${2:-copies} ? copies : ${2:-copies}))"
   fi
@@ -233,9 +241,10 @@ find_obstacles() {
   fi
 }
 
-# Passes the report line of each warning to the command $@.
+# Passes the report lines for the timeline and for each warning to the command $@.
 list_warnings() {
   local note kind text borrowed
+  if [[ -n ${own_timeline:-} ]] && ((${CONCLAVE_HOOK_PROTOCOL:-0} >= 3)); then "$@" "fact timeline $own_timeline"; fi
   if [[ -n ${idle_slots:-} ]]; then
     "$@" "warning unused replication slots keep WAL on this server: $idle_slots; drop them with pg_drop_replication_slot() [idle_slots]"
   fi

@@ -2,7 +2,10 @@
 # Does this server take writes as the primary, and could it follow each of the others? Open connections outlast a new password or
 # a new pg_hba.conf, so every test here logs in anew. periodic.sh runs the tests.
 # shellcheck source-path=SCRIPTDIR
-. "${BASH_SOURCE[0]%/*}/commands.sh"
+{
+  . "${BASH_SOURCE[0]%/*}/commands.sh"
+  . "${BASH_SOURCE[0]%/*}/drift.sh"
+}
 
 # The hooks' own session overrides this setting, so the files have to tell. A site may give only some roles the right to write.
 IS_READ_ONLY="(SELECT setting ~* '^(on|t|y|1)' FROM pg_file_settings WHERE lower(name) = 'default_transaction_read_only' ORDER BY seqno DESC LIMIT 1)
@@ -12,10 +15,9 @@ IS_READ_ONLY="(SELECT setting ~* '^(on|t|y|1)' FROM pg_file_settings WHERE lower
 WAITING_FILE="SELECT replace(min(name), '.ready', '') FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'
   AND coalesce(last_archived_time < now() - interval '10 s', true)"
 
-# Three columns: "note: " if this release has no failover slots, the slots in use that exist only here, and those that the replicas should have
-# copies of. The hooks create the slots of replicas on each primary, but not those of programs that only store the WAL.
-SLOTS_IN_USE="SELECT concat(CASE WHEN current_setting('server_version_num')::int < 170000 THEN 'note: ' END, '|',
-    string_agg(slot_name, ', ' ORDER BY slot_name) FILTER (WHERE NOT is_copied), '|',
+# Two columns: the slots in use that exist only here, and the slots that the replicas should have copies of.
+# The hooks create the slots of replicas on each primary, but not those of programs that only store the WAL.
+SLOTS_IN_USE="SELECT concat(string_agg(slot_name, ', ' ORDER BY slot_name) FILTER (WHERE NOT is_copied), '|',
     string_agg(slot_name, ' ' ORDER BY slot_name) FILTER (WHERE is_copied))
   FROM pg_replication_slots slot, LATERAL (SELECT to_jsonb(slot) @> '{\"failover\": true}'
     OR slot_type = 'physical' OR current_setting('shared_preload_libraries') ~ 'pg_failover_slots') kind (is_copied)
@@ -74,6 +76,7 @@ test_reload() {
   IFS='|' read -r settings loaded_at parses own replication all files <<< "${1:-$(PGAPPNAME=conclave sql "$(print_reload_query)" 2> /dev/null)}"
   [[ -z $settings ]] || finding 5 "a failover would load an untested change of $settings; reload PostgreSQL there now [unloaded_settings]"
   [[ $parses == t ]] || return 0
+  rules_hash=$all
   IFS='|' read -ra files <<< "$files"
   { IFS='|' read -r noted_at noted_own noted_replication noted_all < "$state/loaded-rules"; } 2> /dev/null || noted_own=$own
   if [[ $loaded_at != "$noted_at" && -z $(run find -L "${files[@]}" -newerct "@$loaded_at" ! -newerct now 2> /dev/null) ]]; then
@@ -87,7 +90,7 @@ test_reload() {
 }
 
 test_primary() {
-  local copies named_replicas row mark stranded slots=("$data"/pg_replslot/*)
+  local copies named_replicas row stranded slots=("$data"/pg_replslot/*)
   count_copies "${commit_level:-}" "${standby_names:-}"
   # Conclave itself reports fewer replicas than --copies needs.
   if ((replicas < copies - 1 && replicas >= ${CONCLAVE_COPIES:-1} - 1)); then
@@ -95,8 +98,8 @@ test_primary() {
       "bring a replica back, or correct that setting [writes_wait]"
   fi
   [[ -e ${slots[0]} ]] && row=$(sql "$SLOTS_IN_USE" 2> /dev/null) || return 0
-  IFS='|' read -r mark stranded failover_slots <<< "$row"
-  [[ -z $stranded ]] || finding 0 "${mark}a failover would strand the consumers of these slots: $stranded; use the failover slots of" \
+  IFS='|' read -r stranded failover_slots <<< "$row"
+  [[ -z $stranded ]] || finding 0 "a failover would strand the consumers of these slots: $stranded; use the failover slots of" \
     "PostgreSQL 17, or be ready to create the slots again on the next primary [stranded_consumers]"
 }
 
@@ -150,6 +153,7 @@ test_peer() {
   if [[ $is_standby == f && $archive_mode != off && $peer_archive_mode == off ]]; then
     finding 5 "a failover to $1 would end the archiving; set archive_mode and archive_command there, and restart that server [no_archiving]"
   fi
+  if [[ -n $rules_hash && ($is_standby == f || $1 == "${leader:-}") ]]; then test_rules "$1"; fi
   [[ -z $failover_slots ]] || test_slot_copies "$1"
 }
 
@@ -188,6 +192,7 @@ test_files() {
 # Call is_running first.
 test_readiness() {
   local row reload_row='' each texts is_standby is_read_only bad_line archive_mode waiting failed replicas delay cluster_name failover_slots='' password_version='' answers=()
+  local rules_hash=''
   as_owner=(timeout --foreground 20 "${as_owner[@]}")
   connection_options=$(list_connection_options)
   if ! ask_all_servers && ! row=$(PGAPPNAME=conclave PGCONNECT_TIMEOUT=15 sql "$READINESS_QUERY" 2>&1); then
@@ -213,4 +218,5 @@ test_readiness() {
   fi
   for each in "${!peers[@]}"; do test_peer "${peers[each]}" "$1" "${answers[each]:-}"; done
   test_commands "${texts[@]:1:3}"
+  test_collations
 }

@@ -8,9 +8,12 @@ SILENCE_MAX_S=14
 REPLY_NAME="pid || '@' || extract(epoch FROM reply_time)"
 LAST_REPLIES="SELECT string_agg($REPLY_NAME, ' ' ORDER BY pid) FROM pg_stat_replication"
 
+# A program that only stores the WAL replays nothing, and a subscriber has a logical slot. Neither can be promoted.
+IS_STANDBY="(replay_lsn IS NOT NULL AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE active_pid = pid AND slot_type = 'logical'))"
+
 # Put `old_replies` in the place of NO_REPLIES.
 NO_REPLIES="'{}'::text[]"
-LIVE_REPLICAS="pg_stat_replication WHERE state = 'streaming' AND application_name <> 'conclave' AND replay_lsn IS NOT NULL
+LIVE_REPLICAS="pg_stat_replication WHERE state = 'streaming' AND application_name <> 'conclave' AND $IS_STANDBY
   AND $REPLY_NAME <> ALL ($NO_REPLIES)"
 
 # `heard` has a word REPLY=UPTIME for the last reply of each replica.

@@ -65,6 +65,17 @@ report_refused_writes() {
   fi
 }
 
+# WAIT counts every replica, even one without a candidate. A replica that has rebooted may be listed twice, and a dead one falls silent.
+# A client that only fetches a dump has neither a port nor an offset.
+report_acknowledgers() {
+  local i
+  local -A replicas=()
+  for ((i = 0; i < ${ours[connected_slaves]:-0}; i++)); do
+    if [[ ${ours[slave$i]:-}, =~ ^(.*),state=online,.*,lag=[0-9], && ${ours[slave$i]} != *,port=0,*,offset=0,* ]]; then replicas[${BASH_REMATCH[1]}]=; fi
+  done
+  report acknowledgers "${#replicas[@]}"
+}
+
 examine_leader() {
   problem="should be the master, but is a replica"
   # A server with keys has replaced this one; see on-follower. Further checks would change nothing.
@@ -85,6 +96,7 @@ examine_leader() {
     elif [[ -e $notes.alone ]]; then
       report copies 1
     fi
+    report_acknowledgers
   fi
   if writes_alone_unasked; then
     report "warning would accept writes without a replica, because min-replicas-to-write or min-replicas-max-lag was set to 0 [writes_alone]"

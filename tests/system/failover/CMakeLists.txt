@@ -16,7 +16,8 @@ foreach(group IN ITEMS hooks_test.Roles hooks_test.Repairs hooks_test.Tablespace
         settings_test.Settings settings_test.SlowWork settings_test.Archive settings_test.Slots settings_test.Monitor
         copies_test.Copies copies_test.Alone copies_test.Replay copies_test.Effects copies_test.Adoption
         copies_test.Clocks service_manager_test.ServiceManager readiness_test.Readiness readiness_test.Rewinds
-        readiness_test.Logins readiness_test.Commands readiness_test.Reloads readiness_test.Restores)
+        readiness_test.Logins readiness_test.Commands readiness_test.Reloads readiness_test.Restores
+        readiness_test.Drift)
   string(REGEX REPLACE ".*[.]" failover_hooks_ name ${group})
   string(TOLOWER ${name} name)
   conclave_python_test(${name} long ${group})

@@ -86,8 +86,7 @@ class Readiness(WithCandidates):
         leader.append("pg_hba.conf", "nonsense")
         leader.sql("SELECT pg_reload_conf()")
         self.watch(leader)
-        mark = "note: " if leader.version() < 17 else ""
-        self.expect("none", leader, f"warning {mark}a failover would strand the consumers of these slots: feed;",
+        self.expect("none", leader, "warning a failover would strand the consumers of these slots: feed;",
                     "archiver keeps failing", "default_transaction_read_only", "waits for 2 replicas",
                     "would not start again")
 
@@ -113,6 +112,29 @@ class Readiness(WithCandidates):
         self.expect("leader", leader, "would strand the slot backup")
         replica.sql("SELECT pg_create_physical_replication_slot('backup')")
         self.expect("leader", leader)
+
+    def test_a_stream_that_confirms_commits_but_is_no_replica_is_no_copy(self) -> None:
+        leader, _ = self.group(2, "synchronous_standby_names = '*'", "wal_level = logical")
+        monitor = self.monitor(leader)
+
+        def expect(copies: int, text: str = "") -> None:
+            self.until(f"{copies} copies", lambda: f"copies {copies}" in self.lines(monitor, "leader", leader))
+            self.assertRegex(self.warnings(leader, leader), f"^{text}copies {copies}\nacknowledgers 1$")
+
+        (self.folder / "wal").mkdir()
+        backup = self.start(PROGRAMS / "pg_receivewal", "-h", self.folder, "-p", leader.port, "-U", OWNER.pw_name, "--no-loop",
+                            "--synchronous", "-D", self.folder / "wal")
+        expect(1, 'warning .foreign_stream. "pg_receivewal" .*\n')
+        self.change(leader, "ALTER SYSTEM SET synchronous_standby_names = 'ANY 2 (*)'")
+        expect(2)
+        backup.kill()
+        self.change(leader, "ALTER SYSTEM RESET synchronous_standby_names")
+        leader.sql("SELECT pg_create_logical_replication_slot('feed', 'test_decoding')")
+        self.consume(leader, "feed")
+        leader.sql("INSERT INTO writes VALUES (1)")
+        expect(1, 'warning .foreign_stream. "pg_recvlogical" .*\n')
+        self.change(leader, f"ALTER SYSTEM SET {SYNCHRONOUS}")
+        expect(2)
 
     def test_one_psql_tells_the_answers_of_several_servers_apart(self) -> None:
         leader, first, second = self.group(3, SYNCHRONOUS)
@@ -147,6 +169,7 @@ class Reloads(WithCandidates):
 
     def load(self, rules: str) -> None:
         self.rules.write_text(rules)
+        (self.leader.data / "pg_hba.conf").write_text(self.RULES)
         before = self.loaded_at()
         self.replica.sql("SELECT pg_reload_conf()")
         self.until("the reload", lambda: self.loaded_at() != before)
@@ -283,27 +306,118 @@ class Restores(WithMonitor):
         self.follow(replica, leader)
         self.assertEqual((rows(leader), rows(replica), len(replica.saved())), ([], [], 1))
 
-    def test_a_backup_that_starts_as_a_primary_is_reported_once(self) -> None:
-        leader, _ = self.restore()
-        leader.start()
+    def assert_replaces_replica(self, leader: Server, replica: Server) -> None:
         # A candidate reports its position before it leads, and that changes the hooks' notes.
         self.position(leader)
-        self.assertIn("restored without a promotion", self.warnings_of_promotion(leader))
-        self.assertEqual(self.warnings_of_promotion(leader), "")
+        self.assertIn("begin a new timeline", self.succeeds(leader, "on-leader"))
+        self.assertIn("a restored backup has written", self.follow(replica, leader))
+        self.assertEqual((rows(replica), len(replica.saved())), (["2"], 1))
+        self.assertNotIn("new timeline", self.succeeds(leader, "on-leader"))
 
-    def test_a_new_site_may_come_from_a_backup_and_a_clone_may_be_promoted_by_hand(self) -> None:
+    def test_a_backup_that_starts_as_a_primary_replaces_newer_data_and_ignores_their_archive(self) -> None:
+        leader, replica = self.restore()
+        leader.append("postgresql.conf", "restore_command = 'cp ../former/pg_wal/%f %p'")
+        leader.start()
+        leader.sql("INSERT INTO writes VALUES (2)")
+        self.assert_replaces_replica(leader, replica)
+        self.assertIn("former", leader.sql("SHOW restore_command")[0])
+
+    def test_a_demotion_does_not_hide_a_restore(self) -> None:
+        leader, replica = self.restore()
+        leader.start()
+        leader.sql("INSERT INTO writes VALUES (2)")
+        self.succeeds(leader, "on-demote")
+        self.assert_replaces_replica(leader, replica)
+
+    def test_a_plain_copy_of_the_files_counts_as_a_backup(self) -> None:
+        leader, replica = self.restore()
+        (leader.data / "backup_label").rename(leader.folder / "label")
+        # The promotion was a while before the copy.
+        os.utime(leader.folder / "data.conclave/promoted", (1, 1))
+        if int(subprocess.check_output(["stat", "-c", "%W", leader.data])) == 0:  # the file system keeps no times of creation
+            for note in "promoted", "has-led":
+                (leader.folder / "data.conclave" / note).unlink()
+        leader.start()
+        leader.sql("INSERT INTO writes VALUES (2)")
+        self.assert_replaces_replica(leader, replica)
+
+    def test_a_backup_that_has_run_as_a_primary_is_cloned_before_it_follows(self) -> None:
+        restored, leader = self.restore()
+        self.succeeds(leader, "on-leader")
+        restored.start()
+        restored.sql("INSERT INTO writes VALUES (2)")
+        self.assertIn("a restored backup has written", self.follow(restored, leader))
+        self.assertEqual(rows(restored), ["1"])
+
+    def test_a_site_that_began_with_a_backup_and_a_promotion_by_hand_need_no_restart(self) -> None:
         source, server, replica = (Server(self, name) for name in "abc")
         source.create()
         self.back_up(source, server.data)
         server.append("postgresql.conf", f"port = {server.port}")
         server.start()
-        self.assertEqual([self.warnings_of_promotion(server) for _ in range(2)], ["", ""])
-        if int(subprocess.check_output(["stat", "-c", "%W", server.data])) != 0:  # the file system keeps times of creation
-            subprocess.run(["chmod", "-R", "go-rwx", server.data], check=True)
-        self.assertEqual(self.warnings_of_promotion(server), "")
         self.follow(replica, server)
+        for _ in range(2):
+            self.assertNotIn("new timeline", self.succeeds(server, "on-leader"))
+            subprocess.run(["chmod", "-R", "go-rwx", server.data], check=True)
         self.assertTrue(replica.pg_ctl("promote"), self.recent())
-        self.assertEqual(self.warnings_of_promotion(replica), "")
+        self.assertNotIn("new timeline", self.succeeds(replica, "on-leader"))
+
+
+class Drift(WithCandidates):
+    def findings(self, server: Server, test: str, peer: Server, **variables: str) -> str:
+        script = """for each in wal health leader plan periodic readiness server; do . "$0/$each.sh"; done
+            findings= rules_hash=1 connection_options=; is_running; is_standby=$(sql 'SELECT pg_is_in_recovery()')
+            parse_value "$2"; leader_host=$value_host leader_port=$value_port; "$@"; echo "$findings" """
+        return subprocess.check_output(["bash", "-c", script, HOOKS / "postgresql", test, peer.value], text=True,
+                                       env=server.hook_environment() | variables).strip()
+
+    def test_a_rule_that_the_replica_lacks_is_reported_until_it_is_copied(self) -> None:
+        leader, replica = self.group(2, SYNCHRONOUS)
+        rule = "host app app 192.0.2.0/24 scram-sha-256"
+        leader.append("pg_hba.conf", rule)
+        leader.sql("SELECT pg_reload_conf()")
+        line = len((leader.data / "pg_hba.conf").read_text().splitlines())
+        self.watch(leader, replica)
+        self.expect("leader", leader, f"{replica.value} lacks the rule in line {line} of {leader.data}/pg_hba.conf on {leader.value}")
+        replica.append("pg_hba.conf", rule)
+        self.expect("leader", leader)
+
+    def test_what_is_particular_to_a_machine_is_no_drift(self) -> None:
+        leader, replica = self.group(2)
+        common = (leader.data / "pg_hba.conf").read_text()
+        radius = "host app app all radius radiusservers=127.0.0.1 radiussecrets="
+        for leaders, replicas, is_missing in [
+            ("", "host app app all md5", False), ("host a,b app all md5", "host b app all md5\nhost a app all md5", False),
+            ("host all all 192.0.2.7/32 md5", "", False), (radius + "secret", radius + "other", False), (radius + "secret", "", True),
+            ("host all all 192.0.2.7/30 md5", "", True), ("host all all 192.0.2.8/32 md5", "", True), ("local app app md5", "", True),
+            ("host app app 127.0.0.1/32 md5", "", True), ("host app app all md5", "host app app all reject", True),
+            ("host a,b app all md5", "host a app all md5", True),
+        ]:
+            (leader.data / "pg_hba.conf").write_text(f"{common}{leaders}\n")
+            (replica.data / "pg_hba.conf").write_text(f"{common}{replicas}\n")
+            for server, peer in (leader, replica), (replica, leader):
+                with self.subTest(leaders=leaders, replicas=replicas, server=server.name):
+                    said = self.findings(server, "test_rules", peer, CONCLAVE_VALUE="192.0.2.7:5432")
+                    self.assertEqual("[missing_rule]" in said if is_missing else said, is_missing or "")
+                    self.assertNotIn("secret", said)
+        leader.sql("CREATE ROLE replicator LOGIN REPLICATION")
+        self.assertRegex(self.findings(replica, "test_rules", leader, PGUSER="replicator"), "^0 note: cannot compare")
+
+    def test_only_a_collation_in_use_must_have_the_version_that_sorted_the_data(self) -> None:
+        [server] = self.group(1)
+        name = "a' \\! `b`"
+        server.sql(f'CREATE DATABASE "{name}" TEMPLATE template0 ENCODING utf8 LOCALE_PROVIDER icu ICU_LOCALE de')
+
+        def after(statement: str) -> str:
+            server.as_owner("env", f"PGDATABASE={name}", PROGRAMS / "psql", "-h", self.folder, "-p", server.port, "-c", statement)
+            return self.findings(server, "test_collations", server)
+
+        self.assertEqual(after("CREATE COLLATION old (provider = icu, locale = 'de', version = '1.0')"), "")
+        self.assertRegex(after("CREATE TABLE names (name text COLLATE old)"), "of the collation old in .* sorted by version 1.0")
+        self.assertEqual(after("ALTER COLLATION old REFRESH VERSION"), "")
+        of_database = "UPDATE pg_database SET {} WHERE datname = current_database()"
+        self.assertIn(f'the default collation in the database "{name}"', after(of_database.format("datcollversion = '1.0'")))
+        self.assertIn('lacks the locale "xx_XX"', after(of_database.format("datcollate = 'xx_XX'")))
 
 
 class Logins(WithCandidates):
@@ -464,6 +578,14 @@ class Rewinds(WithMonitor):
 
 
 class Redis(RedisRig):
+    def test_each_replica_that_could_answer_a_wait_is_counted(self) -> None:
+        master, replica = self.site(2)
+        monitor = self.monitor(master, CONCLAVE_COPIES="2")
+        self.ask(self.redis(), "replicaof", "127.0.0.1", master)
+        self.until("two replicas", lambda: "acknowledgers 2\n" in self.round(monitor, "leader"))
+        self.crash(replica)
+        self.until("one replica", lambda: "acknowledgers 1\n" in self.round(monitor, "leader"))
+
     def test_a_stale_masterauth_is_named_and_refuses_a_hand_over(self) -> None:
         self.variables["REDISCLI_AUTH"] = password = 'a "b" \\c'
         master, replica = self.site(2, f"requirepass '{password}'", f"masterauth '{password}'")

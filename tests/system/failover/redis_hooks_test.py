@@ -673,7 +673,7 @@ class Alone(RedisRig):
         self.fill(master, 10)
         self.assertGreater(self.position(master), 1000)
         self.assertEqual(self.ask(master, "wait", 1, 1), "0")
-        self.assertRegex(self.round(monitor, "leader"), HISTORIES + r"copies 1\nok \d+$")
+        self.assertRegex(self.round(monitor, "leader"), HISTORIES + r"copies 1\nacknowledgers 0\nok \d+$")
         for lag, copies in (10, 2), (0, 1):
             self.ask(master, "config", "set", "min-replicas-max-lag", lag)
             self.assertIn(f"copies {copies}\n", self.round(monitor, "leader"))
