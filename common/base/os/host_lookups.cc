@@ -67,6 +67,15 @@ struct HostLookups::Shared {
   }
 };
 
+Result<std::string> HostLookups::Answer::lowest_ip() const {
+  if (!addresses) return addresses.error();
+  if (addresses->empty()) return Error{Errc::not_found, "it has no IP address"};
+  const auto rank = [](const SocketAddress& one) {
+    return std::pair(one.family() != AF_INET, one.ip());
+  };
+  return std::ranges::min(*addresses, {}, rank).ip();
+}
+
 HostLookups::HostLookups(std::uint16_t port, int flags) : shared_(std::make_shared<Shared>()) {
   shared_->port = port;
   shared_->flags = flags;

@@ -21,6 +21,10 @@ class HostLookups {
     std::string host;
     Result<std::vector<SocketAddress>> addresses;
     Instant at;
+
+    // Name servers rotate their records, so this picks the same address from any order: the lowest
+    // by its text, and IPv4 first. Errors: those of `addresses`; not_found.
+    Result<std::string> lowest_ip() const;
   };
 
   // The arguments are those of resolve_host().

@@ -14,6 +14,8 @@
 #include <gtest/gtest.h>
 #include <ldns/ldns.h>
 
+#include "conclave/base/os/host_lookups.h"
+
 namespace conclave::dns {
 namespace {
 
@@ -225,7 +227,7 @@ TEST_F(DnsZoneTest, AnAliasIsFollowedByItsAddress) {
       KnownInstance{.instance = {.service = "web", .id = "c", .address = "c.example.org:82"}})};
   serve(instances);
   zone_.hosts().apply({{nullptr, instances[0]}});
-  zone_.hosts().on_lookup(now_, "c.example.org", std::vector<std::string>{"10.0.0.8"});
+  zone_.hosts().on_lookup(now_, "c.example.org", std::string("10.0.0.8"));
   for (const char* name : {"web.example.internal", "c.web.example.internal"}) {
     EXPECT_THAT(ask(name, LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.8", "CNAME c.example.org."));
     EXPECT_EQ(ttl_seconds_, 0U);
@@ -238,14 +240,16 @@ TEST_F(DnsZoneTest, AnAliasIsFollowedByItsAddress) {
 }
 
 TEST_F(DnsZoneTest, GivesTheAddressOfAHostNameWhileAnInstanceHasIt) {
-  using Ips = std::vector<std::string>;
   const std::string name = "c.example.org";
   const DirectoryView none(0, {}, {});
   HostAddresses& hosts = zone_.hosts();
   hosts.apply(changes(none, *some_services()));
   EXPECT_THAT(hosts.take_lookups(now_), ElementsAre(name));
   EXPECT_THAT(hosts.take_lookups(now_), IsEmpty());
-  EXPECT_FALSE(hosts.on_lookup(now_, name, Ips{"2001:db8::9", "10.0.0.9", "10.0.0.8"}));
+  HostLookups::Answer found{name, std::vector<SocketAddress>(), now_};
+  for (const char* ip : {"2001:db8::9", "10.0.0.9", "10.0.0.8"})
+    found.addresses->push_back(resolve_host(ip, 0, AI_NUMERICHOST).value().front());
+  EXPECT_FALSE(hosts.on_lookup(now_, name, found.lowest_ip()));
   EXPECT_THAT(ask("C.example.org", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.8"));
   EXPECT_THAT(ask(name, LDNS_RR_TYPE_AAAA), IsEmpty());
   EXPECT_THAT(ask("web-api.example.internal", LDNS_RR_TYPE_A),
@@ -258,7 +262,7 @@ TEST_F(DnsZoneTest, GivesTheAddressOfAHostNameWhileAnInstanceHasIt) {
   EXPECT_TRUE(hosts.on_lookup(now_, name, Error{Errc::not_found, "no such name"}));
   EXPECT_THAT(ask(name, LDNS_RR_TYPE_A), ElementsAre("refused"));
 
-  hosts.on_lookup(now_, name, Ips{"127.0.1.1"});
+  hosts.on_lookup(now_, name, std::string("127.0.1.1"));
   EXPECT_THAT(ask(name, LDNS_RR_TYPE_A), ElementsAre("refused")) << "to another machine";
   client_ = address_bytes("127.0.0.1");
   EXPECT_THAT(ask(name, LDNS_RR_TYPE_A), ElementsAre("A 127.0.1.1"));

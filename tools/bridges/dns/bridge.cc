@@ -22,13 +22,6 @@
 namespace conclave::dns {
 namespace {
 
-Result<std::vector<std::string>> ips_of(const HostLookups::Answer& answer) {
-  if (!answer.addresses) return answer.addresses.error();
-  std::vector<std::string> ips;
-  for (const SocketAddress& address : *answer.addresses) ips.push_back(address.ip());
-  return ips;
-}
-
 // Updates `zone`, which `mutex` guards, until a stop is requested. Requests a stop on `starting`
 // once the first host names have been looked up.
 void look_up_hosts(const Directory& directory, DnsZone& zone, std::mutex& mutex,
@@ -46,7 +39,7 @@ void look_up_hosts(const Directory& directory, DnsZone& zone, std::mutex& mutex,
     zone.show(directory.view(), BootClock::now());
     zone.hosts().apply(news);
     for (const HostLookups::Answer& one : lookups.take_responses()) {
-      if (zone.hosts().on_lookup(one.at, one.host, ips_of(one))) lost.push_back(one.host);
+      if (zone.hosts().on_lookup(one.at, one.host, one.lowest_ip())) lost.push_back(one.host);
     }
     const std::vector<std::string> due = zone.hosts().take_lookups(BootClock::now());
     lock.unlock();

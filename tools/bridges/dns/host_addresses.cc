@@ -1,8 +1,6 @@
 #include "conclave/dns/host_addresses.h"
 
 #include <chrono>
-#include <cstddef>
-#include <set>
 #include <utility>
 
 #include "conclave/base/text/letter_case.h"
@@ -51,19 +49,11 @@ std::vector<std::string> HostAddresses::take_lookups(Instant now) {
   return names;
 }
 
-bool HostAddresses::on_lookup(Instant now, const std::string& host,
-                              const Result<std::vector<std::string>>& ips) {
+bool HostAddresses::on_lookup(Instant now, const std::string& host, const Result<std::string>& ip) {
   if (!hosts_.contains(host)) return false;
   Host& known = hosts_.at(host);
   known.due = now + kLookupInterval;
-  // Name servers rotate their records, so pick the lowest address, and prefer IPv4.
-  std::set<std::pair<std::size_t, std::string>> sorted;
-  for (const std::string& ip : ips ? *ips : std::vector<std::string>()) {
-    if (const std::string bytes = address_bytes(ip); !bytes.empty())
-      sorted.emplace(bytes.size(), bytes);
-  }
-  if (ips || ips.error().code == Errc::not_found)
-    known.address = sorted.empty() ? "" : sorted.begin()->second;
+  if (ip || ip.error().code == Errc::not_found) known.address = address_bytes(ip.value_or(""));
   return !std::exchange(known.has_failed, known.address.empty()) && known.has_failed;
 }
 

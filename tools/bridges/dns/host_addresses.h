@@ -21,7 +21,7 @@ class HostAddresses {
   std::vector<std::string> take_lookups(Instant now);
   // Records a lookup's result, and returns true if the name has just become unresolvable. After any
   // error other than not_found, the old address is kept.
-  bool on_lookup(Instant now, const std::string& host, const Result<std::vector<std::string>>& ips);
+  bool on_lookup(Instant now, const std::string& host, const Result<std::string>& ip);
 
   // Returns the host's address (4 or 16 bytes), or "". Only local clients get a loopback address.
   std::string address_for(std::string_view host, std::string_view client) const;

@@ -39,18 +39,6 @@ constexpr Duration kStatusInterval = 250ms;
 constexpr Duration kUnfinishedInterval = 100ms;
 constexpr Duration kLookupPollInterval = 10ms;
 
-// Name servers rotate their records, so pick the lowest address, and prefer IPv4.
-Result<std::string> lowest_ip_of(const HostLookups::Answer& answer) {
-  if (!answer.addresses) return answer.addresses.error();
-  std::set<std::pair<bool, std::string>> ips;
-  for (const SocketAddress& address : *answer.addresses) {
-    if (const std::string ip = address.ip(); !ip.empty())
-      ips.emplace(address.family() != AF_INET, ip);
-  }
-  if (ips.empty()) return Error{Errc::not_found, "it has no IP address"};
-  return ips.begin()->second;
-}
-
 void set_limits(grpc::ServerBuilder& builder) {
   builder.SetMaxReceiveMessageSize(kRequestBytesMax);
   for (const auto& [name, value] : std::initializer_list<std::pair<const char*, int>>{
@@ -265,7 +253,7 @@ class XdsServer {
       if (!ads_ || is_closed_) continue;
       const Instant now = BootClock::now();
       for (const HostLookups::Answer& answer : lookups_.take_responses()) {
-        ads().on_lookup(now, answer.host, lowest_ip_of(answer));
+        ads().on_lookup(now, answer.host, answer.lowest_ip());
       }
       if (now >= timer) {
         ads().on_timer(now);
