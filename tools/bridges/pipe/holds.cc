@@ -13,6 +13,7 @@
 
 #include "conclave/base/overloaded.h"
 #include "conclave/base/text/base64.h"
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
 #include "conclave/machine/actions.h"
 #include "conclave/runner/guardian/deadline.h"
@@ -52,11 +53,7 @@ Handler<From> converting(Handler<To> done) {
 // Appends the endpoints to an outage's message, since they may have come from the environment.
 Error with_endpoints(Error error, const Client& client) {
   if (!machine::is_transient(error.code)) return error;
-  const char* separator = " (endpoints: ";
-  for (const std::string& each : client.endpoints()) {
-    error.message.append(std::exchange(separator, ",")).append(each);
-  }
-  error.message += ")";
+  error.message += " (endpoints: " + joined(client.endpoints(), ",") + ")";
   return error;
 }
 
@@ -318,48 +315,38 @@ Result<void> Holds::acquire(const Call& call, Request& request, const char* kind
   return {};
 }
 
-void Holds::await_session(const WaitPointer& wait) {
+void Holds::with_session(const std::stop_token& stop, std::optional<Instant> deadline,
+                         const Handler<void>& done) {
   if (!session_ || !session_->valid()) open_session();
-  const auto without_session = [this, wait](const Error& error) {
-    const auto step = wait->machine.on_no_session(calls_.executor().now(), error);
-    calls_.output().warn(step.notice);
-    go_on(wait, step.error, step.pause);
-  };
-  const auto attempt = [this, wait, without_session, openings = openings_] {
-    if (session_ && session_->valid()) {
-      queue(wait);
-    } else if (openings_ != openings) {
-      without_session(open_error_);
-    } else {
-      return false;
-    }
+  const auto attempt = [this, done, openings = openings_] {
+    const bool is_open = session_ && session_->valid();
+    if (!is_open && openings_ == openings) return false;
+    done(is_open ? Result<void>() : open_error_);
     return true;
   };
-  const auto give_up = [this, wait, without_session](const Error& error) {
-    without_session(error.code == Errc::cancelled ? error : open_error_);
+  const auto give_up = [this, done](const Error& error) {
+    done(error.code == Errc::cancelled ? error : open_error_);
   };
-  waits_->add({.stop = wait->call.stop,
-               .deadline = wait->machine.open_by(),
-               .attempt = attempt,
-               .fail = give_up});
+  waits_->add({.stop = stop, .deadline = deadline, .attempt = attempt, .fail = give_up});
+}
+
+void Holds::await_session(const WaitPointer& wait) {
+  with_session(wait->call.stop, wait->machine.open_by(), [this, wait](const Result<void>& opened) {
+    if (opened) return queue(wait);
+    const auto step = wait->machine.on_no_session(calls_.executor().now(), opened.error());
+    calls_.output().warn(step.notice);
+    go_on(wait, step.error, step.pause);
+  });
 }
 
 void Holds::await_lease(const Call& call, const Handler<LeaseId>& done) {
-  if (!session_ || !session_->valid()) open_session();
-  const auto attempt = [this, done, openings = openings_] {
-    if (session_ && session_->valid()) {
-      done(session_->lease());
-    } else if (openings_ != openings) {
-      Error error = open_error_;
-      // Report `unavailable` even if the grant's outcome is unknown, because no key was written.
-      if (machine::is_transient(error.code)) error.code = Errc::unavailable;
-      done(std::move(error));
-    } else {
-      return false;
-    }
-    return true;
-  };
-  waits_->add({.stop = call.stop, .attempt = attempt, .fail = done});
+  with_session(call.stop, std::nullopt, [this, done](const Result<void>& opened) {
+    if (opened) return done(session_->lease());
+    Error error = opened.error();
+    // Report `unavailable` even if the grant's outcome is unknown, because no key was written.
+    if (machine::is_transient(error.code)) error.code = Errc::unavailable;
+    done(std::move(error));
+  });
 }
 
 void Holds::open_session() {

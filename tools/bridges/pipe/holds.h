@@ -99,6 +99,9 @@ class Holds {
   Result<void> acquire(const Call& call, Request& request, const char* kind, Attempt attempt,
                        std::vector<std::string> run_keys = {});
   Result<void> note_queue(const std::string& name);
+  // Opens a session if none is valid, and calls `done` with the outcome of one attempt at that.
+  void with_session(const std::stop_token& stop, std::optional<Instant> deadline,
+                    const Handler<void>& done);
   void await_session(const WaitPointer& wait);
   void open_session();
   void queue(const WaitPointer& wait);

@@ -10,6 +10,9 @@
 
 namespace conclave::pipe_bridge {
 
+// Returns true if the parent is known to be stopped by a signal, a debugger or a cgroup freezer.
+bool is_parent_stopped();
+
 // Marks `program` with a number that its future subprocesses inherit, and returns the number. Each
 // call uses a higher number. The mark is stored in RLIMIT_LOCKS, which Linux does not enforce,
 // because a resource limit survives the program's death, setsid() and a cleared environment. If

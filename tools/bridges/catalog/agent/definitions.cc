@@ -1,7 +1,6 @@
 #include "conclave/catalog/agent/definitions.h"
 
 #include <algorithm>
-#include <array>
 #include <cctype>
 #include <chrono>
 #include <tuple>
@@ -9,6 +8,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "conclave/base/printing.h"
 #include "conclave/base/text/base64.h"
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/letter_case.h"
@@ -21,7 +21,6 @@ namespace {
 using namespace std::chrono_literals;
 using Value = nlohmann::json;
 
-constexpr std::array<std::string_view, 3> kCheckStatusNames = {"passing", "warning", "critical"};
 // Limits the nesting, because copying and printing a JSON value are recursive.
 constexpr int kDepthMax = 16;
 constexpr std::size_t kIdBytesMax = 200;
@@ -143,12 +142,9 @@ class FieldReader {
   }
   std::optional<CheckStatus> status(std::string_view name) {
     const std::string word = text(name);
-    const auto* const found = std::ranges::find(kCheckStatusNames, word);
-    if (found != kCheckStatusNames.end()) {
-      return static_cast<CheckStatus>(found - kCheckStatusNames.begin());
-    }
-    if (!word.empty()) refuse(name, "must be passing, warning or critical");
-    return std::nullopt;
+    const std::optional<CheckStatus> found = enumerator_named<CheckStatus>(word);
+    if (!found && !word.empty()) refuse(name, "must be passing, warning or critical");
+    return found;
   }
   // Returns the list or object, or an empty object if the field is absent or has another type.
   const Value& collection(std::string_view name, Value::value_t type) {
@@ -368,7 +364,7 @@ Result<T> read_object(std::string_view text, Read read, int depth_max = kDepthMa
 }  // namespace
 
 std::string_view name_of(CheckStatus status) {
-  return kCheckStatusNames.at(static_cast<std::size_t>(status));
+  return enumerator_name(status);
 }
 
 Result<ServiceRegistration> read_service_registration(std::string_view body) {

@@ -70,14 +70,6 @@ Result<void> overwrite(const std::string& path, std::string_view text) {
   return {};
 }
 
-// Makes a rename or removal survive a power failure. Errors are ignored, because the change is
-// already visible, and the file must still be checked and loaded.
-void sync_folder_of(const fs::path& file) {
-  const fs::path path = file.has_parent_path() ? file.parent_path() : ".";
-  const UniqueFd folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (folder.valid()) ::fsync(folder.get());
-}
-
 bool is_private_folder(const fs::path& path) {
   struct stat there {};
   return ::lstat(path.c_str(), &there) == 0 && S_ISDIR(there.st_mode) &&
@@ -188,7 +180,8 @@ class RenderedFile final : public OutputFile {
       good = write_in_place(path_, prepared_, stop_);
       if (good) written_ = prepared_;
     } else if (std::rename(prepared_path_.c_str(), place_.path.c_str()) == 0) {
-      sync_folder_of(place_.path);
+      // Ignore an error, because the file is already visible, and must be checked and loaded.
+      static_cast<void>(sync_directory_of(place_.path));
     } else {
       const bool is_mounted = errno == EBUSY || !temp_folder_.empty();
       good = is_mounted ? overwrite(place_.path, prepared_) : cannot_write(place_.path);
@@ -205,7 +198,7 @@ class RenderedFile final : public OutputFile {
 
   Result<void> remove() override {
     if (::unlink(place_.path.c_str()) != 0) return cannot_write(place_.path);
-    sync_folder_of(place_.path);
+    static_cast<void>(sync_directory_of(place_.path));
     return {};
   }
 
