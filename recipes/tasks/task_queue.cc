@@ -1,6 +1,7 @@
 #include "conclave/tasks/task_queue.h"
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <limits>
 #include <set>
@@ -17,7 +18,6 @@
 #include "conclave/tasks/add_machine.h"
 #include "conclave/tasks/batch.h"
 #include "conclave/tasks/entries.h"
-#include "conclave/tasks/pages.h"
 
 namespace conclave {
 namespace {
@@ -29,6 +29,43 @@ using Change = Txn (*)(const Keys&, const KeyValue&);
 constexpr std::int64_t kChangesPerTxn = 99;  // remove_tasks() adds one operation
 constexpr std::int64_t kKeysPerRead = 1000;
 constexpr Duration kStatusInterval = std::chrono::milliseconds(500);
+// Roughly the maximum number of keys-only reads. Each is slow, as etcd scans the remaining range.
+constexpr std::int64_t kWideReads = 16;
+constexpr std::int64_t kFewestNames = 2000;
+
+// Passes all keys below `prefix` to `visit`, in order and up to `page_size` at a time. Blocks, and
+// stops at the first error. Each page is a separate read, so concurrently added keys may be missed.
+//
+// etcd scans a whole range even if the read has a limit, so reading each page up to the end of the
+// prefix would take quadratic time. This function first reads the names of many keys at once, and
+// uses them to give each page a narrow range.
+Result<void> for_each_page(Store& store, const std::string& prefix, std::int64_t page_size,
+                           const std::function<Result<void>(const std::vector<KeyValue>&)>& visit) {
+  Get page{.key = prefix, .limit = page_size};
+  const auto visit_up_to = [&](const KeyValue& last) -> Result<void> {
+    page.range_end = last.key + '\0';
+    while (page.key < page.range_end) {
+      const Result<GetResult> read = session::read(store, page);
+      if (!read) return read.error();
+      page.key = read->more ? read->kvs.back().key + '\0' : page.range_end;
+      if (read->kvs.empty()) continue;
+      if (Result<void> visited = visit(read->kvs); !visited) return visited;
+    }
+    return {};
+  };
+  Get names{.range_end = prefix_end(prefix), .limit = kFewestNames, .keys_only = true};
+  for (;;) {
+    names.key = page.key;
+    const Result<GetResult> read = session::read(store, names);
+    if (!read) return read.error();
+    for (std::size_t done = 0; done < read->kvs.size();) {
+      done = std::min(done + static_cast<std::size_t>(page_size), read->kvs.size());
+      if (Result<void> visited = visit_up_to(read->kvs[done - 1]); !visited) return visited;
+    }
+    if (!read->more) return {};
+    names.limit = std::max(names.limit, read->count / kWideReads);
+  }
+}
 
 Result<TxnResult> commit(Store& store, const std::string& name, Txn txn) {
   if (const Result<void> valid = tasks::check_name(name); !valid) return valid.error();
@@ -114,7 +151,7 @@ Result<Changed> change_all(Store& store, const std::string& name, const std::str
                            decltype(&remove_tasks) change) {
   if (const Result<void> valid = tasks::check_name(name); !valid) return valid.error();
   Changed changed;
-  const Result<void> visited = tasks::for_each_page(
+  const Result<void> visited = for_each_page(
       store, prefix, kChangesPerTxn, [&](const std::vector<KeyValue>& page) -> Result<void> {
         const Result<std::int64_t> count = change(store, Keys(name), page);
         if (!count) return count.error();
@@ -231,7 +268,7 @@ Result<std::vector<TaskInfo>> TaskQueue::list_all(TaskState state) const {
   if (const Result<void> valid = tasks::check_name(name_); !valid) return valid.error();
   const Keys keys(name_);
   std::vector<TaskInfo> infos;
-  const Result<void> visited = tasks::for_each_page(
+  const Result<void> visited = for_each_page(
       *store_, keys.prefix_of(state), kKeysPerRead, [&](const std::vector<KeyValue>& page) {
         std::ranges::move(infos_of(keys, page, {}), std::back_inserter(infos));
         return Result<void>();
@@ -269,7 +306,7 @@ Result<std::vector<std::string>> TaskQueue::done_ids() const {
   for (const int generation : {0, 1}) {
     const std::string prefix = Keys(name_).done(generation);
     const Result<void> visited =
-        tasks::for_each_page(*store_, prefix, kKeysPerRead, [&](const std::vector<KeyValue>& page) {
+        for_each_page(*store_, prefix, kKeysPerRead, [&](const std::vector<KeyValue>& page) {
           for (const KeyValue& kv : page) ids.insert(id_in(kv, prefix));
           return Result<void>();
         });
@@ -364,7 +401,7 @@ Result<void> TaskQueue::remove_stale_output() const {
     const Result<TxnResult> deleted = session::commit(*store_, std::move(deletes));
     return deleted ? Result<void>() : deleted.error();
   };
-  return tasks::for_each_page(*store_, keys.output(), kChangesPerTxn, sweep);
+  return for_each_page(*store_, keys.output(), kChangesPerTxn, sweep);
 }
 
 Result<void> TaskQueue::remove_queue() const {
