@@ -84,15 +84,7 @@ void Caller::log_in_spare() {
 }
 
 Caller::~Caller() {
-  for (const auto& [id, call] : calls_) cancel_waits(call);
-  for (const auto& [attempt, timer] : overtaken_) executor_->cancel(timer);
-}
-
-void Caller::cancel_waits(const Call& call) {
-  for (const auto timer : {call.deadline_timer, call.retry_timer, call.silence_timer}) {
-    executor_->cancel(timer);
-  }
-  dialer_->cancel(call.connecting);
+  for (const auto& [id, call] : calls_) dialer_->cancel(call.connecting);
 }
 
 Caller::CallId Caller::call(Request request, Done done) {
@@ -115,8 +107,7 @@ Caller::CallId Caller::start(Request request, Done done, bool authenticates) {
   call.done = std::move(done);
   call.authenticates = authenticates;
   const Instant end = std::min(call.request.deadline, sending_ends(call));
-  call.deadline_timer =
-      executor_->run_at(end + kDeadlineGrace, [this, id] { deadline_passed(id); });
+  call.deadline_timer.set(*executor_, end + kDeadlineGrace, [this, id] { deadline_passed(id); });
   prepare(id);
   return id;
 }
@@ -139,7 +130,7 @@ void Caller::prepare(CallId id) {
 
 void Caller::attempt(CallId id) {
   Call& call = calls_.at(id);
-  executor_->cancel(std::exchange(call.retry_timer, 0));
+  call.retry_timer.cancel();
   if (call.connecting != 0) return;
   if (call.request.endpoint) return send(id, *call.request.endpoint);
   if (dialer_->connected()) return send(id, endpoints_->current());
@@ -165,9 +156,8 @@ void Caller::send(CallId id, Endpoints::Index endpoint) {
     monitor->retried(call.request.method, endpoints_->name(call.failed_endpoint), call.failure);
   }
   if (!call.request.endpoint && endpoints_->size() > 1) {
-    executor_->cancel(call.silence_timer);
     const Duration timeout = kPatience * (1 << std::min<std::size_t>(call.under_way.size() - 1, 4));
-    call.silence_timer = executor_->run_at(executor_->now() + timeout, [this, id] { silent(id); });
+    call.silence_timer.set(*executor_, executor_->now() + timeout, [this, id] { silent(id); });
   }
   endpoints_->channel(endpoint).unary(call.request.method, call.request.message, token,
                                       call.request.deadline,
@@ -181,7 +171,6 @@ void Caller::send(CallId id, Endpoints::Index endpoint) {
 // there, too; the first answer counts.
 void Caller::silent(CallId id) {
   Call& call = calls_.at(id);
-  call.silence_timer = 0;
   if (call.under_way.empty()) return;
   call.failed_endpoint = call.under_way.back().connection.endpoint;
   call.failure = "no answer yet";
@@ -208,18 +197,17 @@ void Caller::timed_out(const Attempt& attempt) {
 void Caller::await_overtaken(CallId id, const Attempt& attempt) {
   if (is_stall(attempt)) return timed_out(attempt);
   const std::pair key(id, attempt.number);
-  overtaken_[key] =
-      executor_->run_at(attempt.began + Connections::kStallTime, [this, key, attempt] {
-        overtaken_.erase(key);
-        timed_out(attempt);
-      });
+  overtaken_[key].set(*executor_, attempt.began + Connections::kStallTime, [this, key, attempt] {
+    overtaken_.erase(key);
+    timed_out(attempt);
+  });
 }
 
 void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
                       std::string_view reply) {
   const auto found = calls_.find(id);
   if (found == calls_.end()) {
-    if (const auto late = overtaken_.extract({id, number})) executor_->cancel(late.mapped());
+    overtaken_.erase({id, number});
     return;
   }
   Call& call = found->second;
@@ -300,19 +288,14 @@ void Caller::retry_after(CallId id, Duration pause, Error error) {
     if (call.under_way.empty()) finish(id, std::move(error));
     return;
   }
-  executor_->cancel(call.retry_timer);
-  call.retry_timer = executor_->run_at(again, [this, id] { prepare(id); });
+  call.retry_timer.set(*executor_, again, [this, id] { prepare(id); });
 }
 
 void Caller::deadline_passed(CallId id) {
-  const auto found = calls_.find(id);
-  if (found == calls_.end()) return;
-  Call& call = found->second;
-  call.deadline_timer = 0;
+  Call& call = calls_.at(id);
   if (!call.under_way.empty() && executor_->now() < call.request.deadline) {
-    call.deadline_timer = executor_->run_at(call.request.deadline + kDeadlineGrace,
-                                            [this, id] { deadline_passed(id); });
-    return;
+    return call.deadline_timer.set(*executor_, call.request.deadline + kDeadlineGrace,
+                                   [this, id] { deadline_passed(id); });
   }
   if (call.under_way.empty()) {
     // If the call is waiting for a login, report the error that is holding up the login.
@@ -342,7 +325,7 @@ void Caller::finish(CallId id, Result<std::string> result) {
   const Call& call = node.mapped();
   CONCLAVE_CHECK(!call.may_have_written || result || result.error().code == Errc::unknown_outcome,
                  "a write that may have been carried out is not reported as failed");
-  cancel_waits(call);
+  dialer_->cancel(call.connecting);
   ClientMonitor* monitor = call.authenticates ? nullptr : dialer_->monitor();
   if (monitor != nullptr) monitor->count_call(/*has_failed=*/!result);
   if (!result && credentials_.on_failed) credentials_.on_failed(result.error());

@@ -18,8 +18,8 @@
 #include "conclave/client/core/endpoints.h"
 #include "conclave/client/core/retry_delays.h"
 #include "conclave/client/core/verdict.h"
-#include "conclave/store/executor.h"
 #include "conclave/store/lasting_refusal.h"
+#include "conclave/store/timer.h"
 #include "conclave/store/write_timeout.h"
 
 namespace conclave::client {
@@ -121,9 +121,9 @@ class Caller {
     Endpoints::Index failed_endpoint = 0;
     std::string failure;
     Dialer::WaiterId connecting = 0;
-    Executor::TimerId deadline_timer = 0;
-    Executor::TimerId retry_timer = 0;
-    Executor::TimerId silence_timer = 0;
+    Timer deadline_timer;
+    Timer retry_timer;
+    Timer silence_timer;
   };
 
   CallId start(Request request, Done done, bool authenticates);
@@ -142,7 +142,6 @@ class Caller {
   void retry_after(CallId id, Duration pause, Error error);
   void deadline_passed(CallId id);
   void finish(CallId id, Result<std::string> result);
-  void cancel_waits(const Call& call);
   void authenticate();
   // Tries the passwords in order, and moves to the next only if the store refuses the login.
   void log_in(std::vector<std::string> passwords);
@@ -159,7 +158,7 @@ class Caller {
   CallId next_call_ = 1;
   // The unanswered attempts of calls that another endpoint has answered, by call and number. Each
   // has the timer after which its endpoint counts as stalled.
-  std::map<std::pair<CallId, std::size_t>, Executor::TimerId> overtaken_;
+  std::map<std::pair<CallId, std::size_t>, Timer> overtaken_;
 
   std::string token_;
   std::string accepted_password_;  // the password of the last successful login

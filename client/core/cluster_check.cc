@@ -58,12 +58,6 @@ ClusterCheck::ClusterCheck(Store& store, ChannelFactory& factory,
                            std::function<void(const std::string&)> warn)
     : store_(store), factory_(factory), warn_(std::move(warn)) {}
 
-ClusterCheck::~ClusterCheck() {
-  for (const auto timer : {tick_timer_, close_timer_, timeout_timer_}) {
-    store_.executor().cancel(timer);
-  }
-}
-
 void ClusterCheck::set_endpoints(const std::vector<std::string>& endpoints) {
   questions_.clear();
   for (const std::string& name : endpoints) questions_.push_back({std::string(trimmed(name))});
@@ -71,9 +65,9 @@ void ClusterCheck::set_endpoints(const std::vector<std::string>& endpoints) {
   checked_cluster_id_ = 0;
   is_split_ = false;
   Executor& executor = store_.executor();
-  executor.cancel(std::exchange(tick_timer_, 0));
+  tick_timer_.cancel();
   if (warn_ && has_several_endpoints()) {
-    tick_timer_ = executor.run_at(executor.now() + kFirstDelay, [this] { tick(); });
+    tick_timer_.set(executor, executor.now() + kFirstDelay, [this] { tick(); });
   }
   if (!waiting_.empty()) prepare();
 }
@@ -94,8 +88,7 @@ void ClusterCheck::admit(Instant deadline, Store::Done<void> done) {
   const Instant end = now + std::min(kPatience, (std::max(deadline, now) - now) / 2);
   if (end >= timeout_ends_) return;
   timeout_ends_ = end;
-  executor.cancel(timeout_timer_);
-  timeout_timer_ = executor.run_at(end, [this] {
+  timeout_timer_.set(executor, end, [this] {
     for (Question& question : questions_) question.is_silent = question.stream != nullptr;
     release();
   });
@@ -115,7 +108,7 @@ Result<void> ClusterCheck::verdict() {
 }
 
 void ClusterCheck::release() {
-  store_.executor().cancel(std::exchange(timeout_timer_, 0));
+  timeout_timer_.cancel();
   timeout_ends_ = Instant::max();
   for (const Store::Done<void>& done : std::exchange(waiting_, {})) done(verdict());
 }
@@ -123,7 +116,7 @@ void ClusterCheck::release() {
 void ClusterCheck::tick() {
   Executor& executor = store_.executor();
   const Instant now = executor.now();
-  tick_timer_ = executor.run_at(now + kInterval, [this] { tick(); });
+  tick_timer_.set(executor, now + kInterval, [this] { tick(); });
   const std::uint64_t current = store_.cluster_id();
   if (current == 0) return;
   if (std::exchange(checked_cluster_id_, current) != current) {
@@ -172,8 +165,7 @@ void ClusterCheck::answered(Question& question, std::uint64_t cluster_id) {
   question.is_silent = question.is_silent && cluster_id == 0;
   // A channel must outlive its own callback.
   Executor& executor = store_.executor();
-  executor.cancel(close_timer_);
-  close_timer_ = executor.run_at(executor.now(), [this] {
+  close_timer_.set(executor, executor.now(), [this] {
     for (Question& one : questions_) {
       if (!one.stream) one.channel.reset();
     }

@@ -11,6 +11,7 @@
 
 #include "conclave/client/core/channel.h"
 #include "conclave/store/store.h"
+#include "conclave/store/timer.h"
 
 namespace conclave::client {
 
@@ -52,10 +53,6 @@ class ClusterCheck {
 
   // `warn` is optional. It gets a message each time the endpoints begin to disagree.
   ClusterCheck(Store& store, ChannelFactory& factory, std::function<void(const std::string&)> warn);
-  ~ClusterCheck();
-
-  ClusterCheck(const ClusterCheck&) = delete;
-  ClusterCheck& operator=(const ClusterCheck&) = delete;
 
   // Forgets all answers.
   void set_endpoints(const std::vector<std::string>& endpoints);
@@ -101,9 +98,9 @@ class ClusterCheck {
   bool was_admitted_ = false;
   Duration retry_pause_{};
   Instant retry_at_{};
-  Executor::TimerId tick_timer_ = 0;
-  Executor::TimerId close_timer_ = 0;
-  Executor::TimerId timeout_timer_ = 0;
+  Timer tick_timer_;
+  Timer close_timer_;
+  Timer timeout_timer_;
 };
 
 }  // namespace conclave::client

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <ranges>
 #include <utility>
 #include <variant>
 
@@ -245,15 +246,12 @@ void StoreCore::lease_info(LeaseId id, bool with_keys, Instant deadline, Done<Le
 }
 
 void StoreCore::leases(Instant deadline, Done<std::vector<LeaseId>> done) {
-  call<etcdserverpb::LeaseLeasesResponse>(*this, "/etcdserverpb.Lease/LeaseLeases",
-                                          /*request=*/{}, CallKind::read, deadline, std::move(done),
-                                          [](const auto& reply) {
-                                            std::vector<LeaseId> ids;
-                                            for (const auto& lease : reply.leases()) {
-                                              ids.push_back(lease.id());
-                                            }
-                                            return ids;
-                                          });
+  call<etcdserverpb::LeaseLeasesResponse>(
+      *this, "/etcdserverpb.Lease/LeaseLeases", /*request=*/{}, CallKind::read, deadline,
+      std::move(done), [](const auto& reply) {
+        const auto id_of = [](const auto& lease) -> LeaseId { return lease.id(); };
+        return reply.leases() | std::views::transform(id_of) | std::ranges::to<std::vector>();
+      });
 }
 
 std::unique_ptr<WatchHandle> StoreCore::watch(Watch watch,

@@ -26,17 +26,14 @@ Dialer::Dialer(Executor& executor, Endpoints& endpoints, Random& random, ClientM
       connections_(executor, endpoints, random, monitor),
       lines_(endpoints.index_end()) {}
 
-Dialer::~Dialer() {
-  stop();
-}
-
 Dialer::WaiterId Dialer::wait(std::function<void()> ready) {
   const WaiterId id = next_waiter_++;
   waiters_.emplace(id, std::move(ready));
   if (!searching_) begin();
   for (Endpoints::Index index = 0; index < lines_.size(); ++index) {
     const Line& line = lines_[index];
-    if (line.retry_timer != 0) dial_at(std::max(line.short_pause_ends_at, executor_->now()), index);
+    if (!line.retry_timer.is_set()) continue;
+    dial_at(std::max(line.short_pause_ends_at, executor_->now()), index);
   }
   return id;
 }
@@ -72,13 +69,10 @@ void Dialer::begin() {
 }
 
 void Dialer::dial_next() {
-  executor_->cancel(std::exchange(stagger_timer_, 0));
+  stagger_timer_.cancel();
   if (begun_ == order_.size()) return;
   const Endpoints::Index index = order_[begun_++];
-  stagger_timer_ = executor_->run_at(executor_->now() + kStagger, [this] {
-    stagger_timer_ = 0;
-    dial_next();
-  });
+  stagger_timer_.set(*executor_, executor_->now() + kStagger, [this] { dial_next(); });
   dial(index);
 }
 
@@ -97,20 +91,17 @@ void Dialer::dial(Endpoints::Index index) {
           if (!alive.expired()) answered(index, status);
         });
   }
-  executor_->cancel(std::exchange(line.spare_timer, 0));
+  line.spare_timer.cancel();
   // At the limit of open attempts, set no timer: the next attempt starts when an open attempt ends.
   if (line.open_dials == kOpenDialsMax) return;
-  line.spare_timer = executor_->run_at(line.spare_at, [this, index] {
-    lines_[index].spare_timer = 0;
-    dial(index);
-  });
+  line.spare_timer.set(*executor_, line.spare_at, [this, index] { dial(index); });
 }
 
 void Dialer::answered(Endpoints::Index index, const CallStatus& status) {
   Line& line = lines_[index];
   --line.open_dials;
   line.dialing = false;
-  executor_->cancel(std::exchange(line.spare_timer, 0));
+  line.spare_timer.cancel();
   if (!endpoints_->is_in_rotation(index)) return endpoints_->channel(index).close_connection();
   endpoints_->note_dial(index, is_answer(status));
   if (is_answer(status)) {
@@ -145,11 +136,7 @@ void Dialer::report_failure(Endpoints::Index index, const CallStatus& status) {
 }
 
 void Dialer::dial_at(Instant when, Endpoints::Index index) {
-  executor_->cancel(lines_[index].retry_timer);
-  lines_[index].retry_timer = executor_->run_at(when, [this, index] {
-    lines_[index].retry_timer = 0;
-    dial(index);
-  });
+  lines_[index].retry_timer.set(*executor_, when, [this, index] { dial(index); });
 }
 
 // A waiter may cancel others, wait again, or destroy the dialer.
@@ -164,10 +151,10 @@ void Dialer::call_waiters() {
 
 void Dialer::stop() {
   searching_ = false;
-  executor_->cancel(std::exchange(stagger_timer_, 0));
+  stagger_timer_.cancel();
   for (Line& line : lines_) {
-    executor_->cancel(std::exchange(line.retry_timer, 0));
-    executor_->cancel(std::exchange(line.spare_timer, 0));
+    line.retry_timer.cancel();
+    line.spare_timer.cancel();
   }
 }
 

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -14,7 +15,7 @@
 #include "conclave/client/core/endpoints.h"
 #include "conclave/client/core/outage.h"
 #include "conclave/client/core/retry_delays.h"
-#include "conclave/store/executor.h"
+#include "conclave/store/timer.h"
 
 namespace conclave::client {
 
@@ -43,10 +44,6 @@ class Dialer {
   // `monitor` may be null.
   Dialer(Executor& executor, Endpoints& endpoints, Random& random,
          ClientMonitor* monitor = nullptr);
-  ~Dialer();
-
-  Dialer(const Dialer&) = delete;
-  Dialer& operator=(const Dialer&) = delete;
 
   // Whether the endpoint in use has a connection.
   bool connected() const { return endpoints_->channel(endpoints_->current()).connected(); }
@@ -69,8 +66,8 @@ class Dialer {
     int open_dials = 0;
     bool dialing = false;  // no attempt has ended since the newest attempt began
     Instant spare_at{};    // when to start a spare attempt, if `dialing` is still true
-    Executor::TimerId spare_timer = 0;
-    Executor::TimerId retry_timer = 0;
+    Timer spare_timer;
+    Timer retry_timer;
     Backoff backoff = kConnectBackoff;
     Instant short_pause_ends_at{};
   };
@@ -93,10 +90,10 @@ class Dialer {
   bool searching_ = false;
   std::map<WaiterId, std::function<void()>> waiters_;
   WaiterId next_waiter_ = 1;
-  std::vector<Line> lines_;              // by endpoint
+  std::deque<Line> lines_;               // by endpoint
   std::vector<Endpoints::Index> order_;  // of this search
   std::size_t begun_ = 0;                // how many of them it has tried
-  Executor::TimerId stagger_timer_ = 0;
+  Timer stagger_timer_;
   std::string last_failure_;
   Outage outage_{std::chrono::seconds(30)};  // no endpoint answers
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

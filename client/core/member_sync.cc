@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/api/rpc.pb.h"
+#include "conclave/base/os/this_machine.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/url.h"
 #include "conclave/client/core/learned_channel.h"
@@ -16,8 +17,7 @@ namespace {
 
 bool is_on_this_host(const Endpoint& endpoint) {
   const std::string host = lower_cased(endpoint.host);
-  return host.empty() || host == "localhost" || host == "::1" || host.starts_with("127.") ||
-         is_wildcard_host(host);
+  return host.empty() || is_loopback(host) || is_wildcard_host(host);
 }
 
 // Returns the members' addresses that the client may use, and that it was not given.
@@ -81,8 +81,6 @@ MemberSync::MemberSync(Executor& executor, Endpoints& endpoints, Dialer& dialer,
 }
 
 MemberSync::~MemberSync() {
-  executor_->cancel(timer_);
-  executor_->cancel(visit_timer_);
   dialer_->cancel(connecting_);
 }
 
@@ -91,12 +89,12 @@ void MemberSync::note_grant() {
 }
 
 void MemberSync::begin_in(Duration pause) {
-  timer_ = executor_->run_at(executor_->now() + pause, [this] { begin(); });
+  timer_.set(*executor_, executor_->now() + pause, [this] { begin(); });
 }
 
 // A client that makes no calls must follow the members too, so a round connects if need be.
 void MemberSync::begin() {
-  executor_->cancel(std::exchange(timer_, 0));
+  timer_.cancel();
   dialer_->cancel(std::exchange(connecting_, 0));
   if (dialer_->connected()) return ask();
   connecting_ = dialer_->wait([this] {
@@ -136,8 +134,7 @@ void MemberSync::answered(Endpoints::Index endpoint, const CallStatus& status,
                           std::string_view bytes) {
   is_asking_ = false;
   if (!std::exchange(is_visit_due_, true)) {
-    executor_->cancel(visit_timer_);
-    visit_timer_ = executor_->run_at(executor_->now() + kVisitDelay, [this] { visit(); });
+    visit_timer_.set(*executor_, executor_->now() + kVisitDelay, [this] { visit(); });
   }
   if (const Fate fate = judge(status).fate; fate != Fate::succeeded && fate != Fate::refused) {
     if (fate != Fate::token_rejected && ++failures_ >= kFailuresUntilMove)
@@ -171,7 +168,7 @@ void MemberSync::visit() {
       if (status.code == 0) endpoints_->note_dial(index, /*has_connected=*/true);
     });
   }
-  visit_timer_ = executor_->run_at(executor_->now() + kTimeout, [this] { visits_.clear(); });
+  visit_timer_.set(*executor_, executor_->now() + kTimeout, [this] { visits_.clear(); });
 }
 
 void MemberSync::try_return(Endpoints::Index given) {

@@ -11,7 +11,7 @@
 #include "conclave/client/core/caller.h"
 #include "conclave/client/core/dialer.h"
 #include "conclave/client/core/endpoints.h"
-#include "conclave/store/executor.h"
+#include "conclave/store/timer.h"
 
 namespace conclave::client {
 
@@ -66,8 +66,8 @@ class MemberSync {
   bool is_asking_ = false;
   bool is_visit_due_ = false;
   bool has_response_ = false;  // a list, or a refusal to give one
-  Executor::TimerId timer_ = 0;
-  Executor::TimerId visit_timer_ = 0;  // begins the visits, or ends them
+  Timer timer_;
+  Timer visit_timer_;  // begins the visits, or ends them
   std::vector<std::unique_ptr<Channel>> visits_;
   Dialer::WaiterId connecting_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -48,7 +48,6 @@ void ReconnectingStream::endpoint_stalled() {
 }
 
 ReconnectingStream::~ReconnectingStream() {
-  executor_->cancel(reopen_timer_);
   dialer_->cancel(connecting_);
 }
 
@@ -63,7 +62,7 @@ void ReconnectingStream::open() {
   caller_->with_token([this, alive = std::weak_ptr(alive_)](const Result<std::string>& token) {
     if (alive.expired() || !opening_) return;
     // Each open() after a close() adds one of these callbacks. Only the first may go on.
-    if (connecting_ != 0 || reopen_timer_ != 0) return;
+    if (connecting_ != 0 || reopen_timer_.is_set()) return;
     opening_ = false;
     if (!owner_.needs_it() || stream_) return;
     if (token) return connect_with(*token);
@@ -150,7 +149,7 @@ void ReconnectingStream::stop_dialing() {
 }
 
 void ReconnectingStream::close() {
-  executor_->cancel(std::exchange(reopen_timer_, 0));
+  reopen_timer_.cancel();
   stop_dialing();
   opening_ = false;
   drop();
@@ -170,8 +169,7 @@ void ReconnectingStream::reopen(std::string_view why) {
   opening_ = true;
   const bool tried_all = ++failures_ % endpoints_->size() == 0;
   const Duration pause = tried_all ? backoff_.next(*random_) : Duration::zero();
-  reopen_timer_ = executor_->run_at(executor_->now() + pause, [this] {
-    reopen_timer_ = 0;
+  reopen_timer_.set(*executor_, executor_->now() + pause, [this] {
     opening_ = false;
     if (owner_.needs_it()) open();
   });

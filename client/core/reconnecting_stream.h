@@ -12,6 +12,7 @@
 #include "conclave/client/core/caller.h"
 #include "conclave/client/core/dialer.h"
 #include "conclave/client/core/endpoints.h"
+#include "conclave/store/timer.h"
 
 namespace conclave::client {
 
@@ -113,7 +114,7 @@ class ReconnectingStream {
   Dialer::WaiterId connecting_ = 0;
   std::size_t failures_ = 0;  // in a row
   std::string last_failure_;
-  Executor::TimerId reopen_timer_ = 0;
+  Timer reopen_timer_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

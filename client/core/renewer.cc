@@ -38,13 +38,6 @@ Renewer::Renewer(Executor& executor, Endpoints& endpoints, Dialer& dialer, Calle
            .refused = [this](const Error& error) { fail_all(error); },
            .left = [this](ReconnectingStream::SilentStream silent) { keep(std::move(silent)); }}) {}
 
-Renewer::~Renewer() {
-  for (auto& [id, request] : requests_) {
-    executor_->cancel(request.deadline_timer);
-    executor_->cancel(request.silence_timer);
-  }
-}
-
 void Renewer::renew(LeaseId id, Instant deadline, Done done) {
   const RequestId request_id = next_id_++;
   const Instant now = executor_->now();
@@ -53,15 +46,14 @@ void Renewer::renew(LeaseId id, Instant deadline, Done done) {
   request.lease = id;
   request.sent_at = now;
   request.done = std::move(done);
-  request.deadline_timer =
-      executor_->run_at(deadline, [this, request_id] { deadline_passed(request_id); });
+  request.deadline_timer.set(*executor_, deadline, [this, request_id] { deadline_passed(request_id); });
   // Leave a silent server early enough to ask the others before the deadline.
   request.patience = std::max(std::min(silence_limit_, (deadline - now) / 8), kTimeoutMin);
   // Wait longer on a slow cluster, but not so long that the lease expires if a member freezes.
   const Duration needed = std::min(renewal_timeout_.length(now), (deadline - now) / 4);
   request.patience = std::max(request.patience, needed);
-  request.silence_timer =
-      executor_->run_at(now + request.patience, [this, request_id] { silent(request_id); });
+  request.silence_timer.set(*executor_, now + request.patience,
+                            [this, request_id] { silent(request_id); });
   if (stream_.is_open()) {
     send(request_id);
   } else {
@@ -83,11 +75,7 @@ void Renewer::send(RequestId id) {
 
 void Renewer::stream_dropped() {
   unanswered_.clear();
-  std::erase_if(requests_, [this](const auto& entry) {
-    if (entry.second.done) return false;
-    executor_->cancel(entry.second.silence_timer);
-    return true;
-  });
+  std::erase_if(requests_, [](const auto& entry) { return !entry.second.done; });
 }
 
 void Renewer::received(std::string_view bytes) {
@@ -176,7 +164,7 @@ void Renewer::silent(RequestId id) {
   Request& request = requests_.at(id);
   const bool had_its_time = now - since >= request.patience;
   const Instant again = (had_its_time ? now : since) + request.patience;
-  request.silence_timer = executor_->run_at(again, [this, id] { silent(id); });
+  request.silence_timer.set(*executor_, again, [this, id] { silent(id); });
   if (!had_its_time) return;
   // If all servers are slow, the next one gets more time.
   request.patience *= 2;
@@ -186,13 +174,9 @@ void Renewer::silent(RequestId id) {
 // Returns the request's callback. The request keeps its place on an open stream.
 Renewer::Done Renewer::give_up(RequestId id) {
   Request& request = requests_.at(id);
-  executor_->cancel(std::exchange(request.deadline_timer, 0));
-  Done done;
-  done.swap(request.done);
-  if (!stream_.is_open()) {
-    executor_->cancel(request.silence_timer);
-    requests_.erase(id);
-  }
+  request.deadline_timer.cancel();
+  Done done = std::exchange(request.done, nullptr);
+  if (!stream_.is_open()) requests_.erase(id);
   if (requests_.empty()) stream_.stop_dialing();
   close_needless_streams();
   return done;
@@ -205,12 +189,10 @@ void Renewer::deadline_passed(RequestId id) {
 }
 
 void Renewer::finish(RequestId id, const Result<Renewal>& result) {
-  Request request = std::move(requests_.at(id));
+  const Done done = std::move(requests_.at(id).done);
   requests_.erase(id);
-  executor_->cancel(request.deadline_timer);
-  executor_->cancel(request.silence_timer);
   close_needless_streams();
-  if (request.done) request.done(result);
+  if (done) done(result);
 }
 
 void Renewer::fail_all(const Error& error) {

@@ -11,6 +11,7 @@
 
 #include "conclave/client/core/reconnecting_stream.h"
 #include "conclave/store/store.h"
+#include "conclave/store/timer.h"
 #include "conclave/store/write_timeout.h"
 
 namespace conclave::client {
@@ -38,10 +39,6 @@ class Renewer {
 
   Renewer(Executor& executor, Endpoints& endpoints, Dialer& dialer, Caller& caller, Random& random,
           Duration dial_timeout);
-  ~Renewer();
-
-  Renewer(const Renewer&) = delete;
-  Renewer& operator=(const Renewer&) = delete;
 
   void renew(LeaseId id, Instant deadline, Done done);
   void move_to_current_endpoint() { stream_.move_to_current_endpoint(); }
@@ -52,8 +49,8 @@ class Renewer {
     Instant sent_at;
     Duration patience{};  // how long to wait for a response before switching servers
     Done done;            // empty: given up
-    Executor::TimerId deadline_timer = 0;
-    Executor::TimerId silence_timer = 0;
+    Timer deadline_timer;
+    Timer silence_timer;
   };
   using RequestId = std::uint64_t;
   // A stream that was replaced for not responding, and its open requests with their send times.

@@ -24,17 +24,13 @@ SettingsCheck::SettingsCheck(StoreCore& core, ChannelFactory& factory,
       warn_(std::move(warn)),
       given_(core.endpoints().names(core.endpoints().given())),
       visits_(given_.size()),
-      began_(core.executor().now()),
-      tick_timer_(core.executor().run_at(began_ + kTick, [this] { tick(); })) {}
-
-SettingsCheck::~SettingsCheck() {
-  core_.executor().cancel(tick_timer_);
-  core_.executor().cancel(visit_timer_);
+      began_(core.executor().now()) {
+  tick_timer_.set(core.executor(), began_ + kTick, [this] { tick(); });
 }
 
 void SettingsCheck::tick() {
   const Instant now = core_.executor().now();
-  tick_timer_ = core_.executor().run_at(now + kTick, [this] { tick(); });
+  tick_timer_.set(core_.executor(), now + kTick, [this] { tick(); });
   const Endpoints::Index current = core_.endpoints().current();
   if (std::exchange(endpoint_, current) == current && now < due_) return;
   due_ = now + std::min((now - began_) / 2, kLongestPause);
@@ -68,9 +64,8 @@ void SettingsCheck::list_members() {
 }
 
 void SettingsCheck::visit_endpoints() {
-  if (visit_timer_ != 0) return;
-  visit_timer_ =
-      core_.executor().run_at(core_.executor().now() + kVisitTime, [this] { end_visits(); });
+  if (visit_timer_.is_set()) return;
+  visit_timer_.set(core_.executor(), core_.executor().now() + kVisitTime, [this] { end_visits(); });
   for (std::size_t i = 0; i < visits_.size(); ++i) {
     Result<std::unique_ptr<Channel>> channel = factory_.open(given_[i]);
     if (!channel) continue;
@@ -89,7 +84,6 @@ void SettingsCheck::visit_endpoints() {
 }
 
 void SettingsCheck::end_visits() {
-  visit_timer_ = 0;
   for (std::size_t i = 0; i < visits_.size(); ++i) {
     Visit& visit = visits_[i];
     visit.stream.reset();

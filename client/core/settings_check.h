@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "conclave/client/core/core.h"
+#include "conclave/store/timer.h"
 
 namespace conclave::client {
 
@@ -33,9 +34,6 @@ class SettingsCheck {
   SettingsCheck(StoreCore& core, ChannelFactory& factory,
                 std::function<CertificateState()> certificate,
                 std::function<void(const std::string&)> warn);
-  ~SettingsCheck();
-  SettingsCheck(const SettingsCheck&) = delete;
-  SettingsCheck& operator=(const SettingsCheck&) = delete;
 
  private:
   struct Visit {
@@ -62,8 +60,8 @@ class SettingsCheck {
   Instant began_;
   Instant due_{};
   Endpoints::Index endpoint_ = 0;  // the endpoint in use at the last tick
-  Executor::TimerId tick_timer_ = 0;
-  Executor::TimerId visit_timer_ = 0;
+  Timer tick_timer_;
+  Timer visit_timer_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -23,11 +23,6 @@ constexpr Duration kBatchProbePause = std::chrono::minutes(1);
 
 }  // namespace
 
-TxnBatcher::~TxnBatcher() {
-  executor_.cancel(next_.timer);
-  for (const Batch& batch : sent_) executor_.cancel(batch.timer);
-}
-
 bool TxnBatcher::prepare(std::string_view request, std::string_view token, std::size_t open_calls) {
   if (open_calls + unanswered_ < kCrowdedCalls || request.size() > kBatchedTxnBytesMax)
     return false;
@@ -52,18 +47,18 @@ void TxnBatcher::add(Txn txn) {
   next_.request += txn.request;
   next_.txns.push_back(std::move(txn));
   ++unanswered_;
-  if (next_.timer != 0) return;
+  if (linger_timer_.is_set()) return;
   const Duration linger = sent_.empty() ? kShortLinger : kLingerMax;
-  next_.timer = executor_.run_at(executor_.now() + linger, [this] { send_next(); });
+  linger_timer_.set(executor_, executor_.now() + linger, [this] { send_next(); });
 }
 
 void TxnBatcher::send_next() {
-  executor_.cancel(next_.timer);
+  linger_timer_.cancel();
   if (!next_.txns.empty()) start(std::exchange(next_, {}));
 }
 
 void TxnBatcher::start(Batch unsent) {
-  const auto batch = sent_.insert(sent_.end(), std::move(unsent));
+  const auto batch = sent_.emplace(sent_.end(), std::move(unsent));
   batch->stream = channel_.open(
       api::kTxnBatchPath, batch->token,
       {.message = [this, batch](std::string_view bytes) { on_responses(*batch, bytes); },
@@ -104,7 +99,6 @@ void TxnBatcher::on_closed(Sent batch, const CallStatus& status) {
       answer(txn, status);
     }
   }
-  executor_.cancel(batch->timer);
   sent_.erase(batch);
   send_next();
 }
@@ -121,7 +115,7 @@ void TxnBatcher::expire(Sent batch) {
   if (first == nullptr) {
     sent_.erase(batch);
   } else {
-    batch->timer = executor_.run_at(first->deadline, [this, batch] { expire(batch); });
+    batch->timer.set(executor_, first->deadline, [this, batch] { expire(batch); });
   }
 }
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "conclave/client/core/channel.h"
-#include "conclave/store/executor.h"
+#include "conclave/store/timer.h"
 
 namespace conclave::client {
 
@@ -33,9 +33,6 @@ class TxnBatcher {
 
   TxnBatcher(Executor& executor, Channel& channel, SendAlone send_alone)
       : executor_(executor), channel_(channel), send_alone_(std::move(send_alone)) {}
-  ~TxnBatcher();
-  TxnBatcher(const TxnBatcher&) = delete;
-  TxnBatcher& operator=(const TxnBatcher&) = delete;
 
   // Call it before each transaction on a channel that is connected, with the number of that
   // channel's unanswered calls. False: send this transaction in another way.
@@ -51,10 +48,12 @@ class TxnBatcher {
     std::string token{};
     std::string request{};
     std::vector<Txn> txns{};
-    std::unique_ptr<Stream> stream{};
-    Executor::TimerId timer = 0;  // first triggers the send, then the earliest deadline
   };
-  using Sent = std::list<Batch>::iterator;
+  struct SentBatch : Batch {
+    std::unique_ptr<Stream> stream{};
+    Timer timer{};  // for the earliest deadline
+  };
+  using Sent = std::list<SentBatch>::iterator;
 
   void start(Batch unsent);
   void on_responses(Batch& batch, std::string_view bytes);
@@ -70,7 +69,8 @@ class TxnBatcher {
   bool is_unknown_to_server_ = false;
   Instant probe_at_ = Instant::min();
   Batch next_;
-  std::list<Batch> sent_;
+  Timer linger_timer_;  // sends `next_`
+  std::list<SentBatch> sent_;
   std::size_t unanswered_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

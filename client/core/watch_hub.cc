@@ -113,8 +113,7 @@ void WatchHub::prepare_move() {
 // would resume at an old revision, which may have been compacted.
 void WatchHub::endpoints_changed() {
   if (!stream_.is_open() || is_leaving_ || endpoints_->is_in_rotation(stream_.endpoint())) return;
-  executor_->cancel(progress_timer_);
-  progress_timer_ = executor_->run_at(executor_->now() + kLastProgressTimeout, [this] {
+  progress_timer_.set(*executor_, executor_->now() + kLastProgressTimeout, [this] {
     is_leaving_ = false;
     schedule_progress();
     // If the server never reports progress, plain watches stay with it for as long as it responds.
@@ -153,7 +152,7 @@ void WatchHub::cancel_on_stream(std::int64_t server_id) {
 }
 
 void WatchHub::schedule_progress() {
-  progress_timer_ = executor_->run_at(executor_->now() + kPlainProgressInterval, [this] {
+  progress_timer_.set(*executor_, executor_->now() + kPlainProgressInterval, [this] {
     schedule_progress();
     const auto is_plain = [](const auto& one) { return one.second.request.seen_revision == 0; };
     // The old member has not reported its progress. Followers can move anyway: if their revision
@@ -257,12 +256,8 @@ void WatchHub::send_creations() {
 // A server that does not answer the request to create a watch is frozen or cut off, so the hub
 // leaves it.
 void WatchHub::watch_for_silence() {
-  executor_->cancel(std::exchange(silence_timer_, 0));
-  if (creating_.empty()) return;
-  silence_timer_ = executor_->run_at(executor_->now() + silence_limit_, [this] {
-    silence_timer_ = 0;
-    on_silence();
-  });
+  if (creating_.empty()) return silence_timer_.cancel();
+  silence_timer_.set(*executor_, executor_->now() + silence_limit_, [this] { on_silence(); });
 }
 
 // `etcd grpc-proxy` may serve other watches and yet never answer one creation. Each attempt at that
@@ -289,8 +284,8 @@ void WatchHub::stream_dropped() {
   by_server_id_.clear();
   trusts_progress_.reset();
   is_leaving_ = false;
-  executor_->cancel(std::exchange(progress_timer_, 0));
-  executor_->cancel(std::exchange(silence_timer_, 0));
+  progress_timer_.cancel();
+  silence_timer_.cancel();
   for (auto& [id, entry] : entries_) {
     entry.phase = Phase::waiting;
     entry.is_asked = false;

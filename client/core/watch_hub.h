@@ -13,6 +13,7 @@
 #include "conclave/api/rpc.pb.h"
 #include "conclave/client/core/reconnecting_stream.h"
 #include "conclave/store/store.h"
+#include "conclave/store/timer.h"
 
 namespace conclave::client {
 
@@ -148,8 +149,8 @@ class WatchHub {
   // Answers to creations that came while numbering_ was unknown, and are not handled yet.
   std::vector<etcdserverpb::WatchResponse> early_responses_;
   std::map<std::int64_t, WatchId> by_server_id_;  // filled only with Numbering::by_server
-  Executor::TimerId silence_timer_ = 0;
-  Executor::TimerId progress_timer_ = 0;
+  Timer silence_timer_;
+  Timer progress_timer_;
   bool is_leaving_ = false;  // the stream's endpoint was removed, and progress_timer_ ends the stay
   Instant progress_asked_at_{};
   Instant caught_up_at_{};  // when the stream opened, or last reported its progress

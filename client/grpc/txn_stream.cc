@@ -177,8 +177,7 @@ bool TxnStream::prepare(const std::shared_ptr<grpc::Channel>& channel, std::stri
 void TxnStream::send(const std::string& request, Instant deadline, Channel::UnaryDone done) {
   done_ = std::move(done);
   // At the deadline, close the stream. That tells the server to stop, as cancelling a call would.
-  deadline_timer_ = executor_.run_at(deadline, [this] {
-    deadline_timer_ = 0;
+  deadline_timer_.set(executor_, deadline, [this] {
     on_end({grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded"});
   });
   policy_.note_sent(request.size());
@@ -188,7 +187,7 @@ void TxnStream::send(const std::string& request, Instant deadline, Channel::Unar
 // Here and in on_end() the callback comes last: it may send again, or destroy this object.
 void TxnStream::on_reply(const std::string& reply) {
   is_served_ = true;
-  executor_.cancel(std::exchange(deadline_timer_, 0));
+  deadline_timer_.cancel();
   if (const Channel::UnaryDone done = std::exchange(done_, nullptr)) done({}, reply);
 }
 
@@ -203,16 +202,13 @@ void TxnStream::on_end(const CallStatus& status) {
 void TxnStream::close_when_idle() {
   const Instant now = executor_.now();
   if (!done_ && now >= policy_.idle_at()) return close();
-  idle_timer_ =
-      executor_.run_at(std::max(policy_.idle_at(), now + TxnStreamPolicy::kIdleLife / 2), [this] {
-        idle_timer_ = 0;
-        close_when_idle();
-      });
+  const Instant next = std::max(policy_.idle_at(), now + TxnStreamPolicy::kIdleLife / 2);
+  idle_timer_.set(executor_, next, [this] { close_when_idle(); });
 }
 
 void TxnStream::close() {
-  executor_.cancel(std::exchange(deadline_timer_, 0));
-  executor_.cancel(std::exchange(idle_timer_, 0));
+  deadline_timer_.cancel();
+  idle_timer_.cancel();
   if (const std::shared_ptr<Call> call = std::exchange(call_, nullptr)) call->abandon();
   channel_.reset();
   is_served_ = false;

@@ -7,7 +7,7 @@
 #include "conclave/client/core/channel.h"
 #include "conclave/client/core/txn_stream_policy.h"
 #include "conclave/client/grpc/completions.h"
-#include "conclave/store/executor.h"
+#include "conclave/store/timer.h"
 
 namespace grpc {
 class Channel;
@@ -52,8 +52,8 @@ class TxnStream {
   std::string token_;
   bool is_served_ = false;   // the server's first message has come
   Channel::UnaryDone done_;  // of the transaction in flight
-  Executor::TimerId deadline_timer_ = 0;
-  Executor::TimerId idle_timer_ = 0;
+  Timer deadline_timer_;
+  Timer idle_timer_;
 };
 
 }  // namespace conclave::client
