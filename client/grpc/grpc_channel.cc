@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <deque>
 #include <list>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_set>
@@ -12,7 +11,6 @@
 
 #include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/grpcpp.h>
-#include <netdb.h>
 
 #include "conclave/api/token_text.h"
 #include "conclave/api/txn_batch.h"
@@ -24,12 +22,12 @@
 #include "conclave/client/core/txn_batcher.h"
 #include "conclave/client/core/verdict.h"
 #include "conclave/client/endpoint.h"
-#include "conclave/client/grpc/address_rotation.h"
 #include "conclave/client/grpc/completions.h"
 #include "conclave/client/grpc/process_settings.h"
 #include "conclave/client/grpc/tls_curves.h"
 #include "conclave/client/grpc/tls_files.h"
 #include "conclave/client/grpc/txn_stream.h"
+#include "conclave/store/timer.h"
 
 namespace conclave::client {
 
@@ -308,9 +306,8 @@ class GrpcChannel final : public Channel {
         tls_(tls),
         completions_(&completions),
         dial_timeout_(dial_timeout),
-        host_(std::move(host)),
         port_(port),
-        target_(host_, port),
+        target_(std::move(host), port),
         has_target_(target_.get()),
         make_(std::move(make)),
         channel_(make_("")),
@@ -318,12 +315,9 @@ class GrpcChannel final : public Channel {
         batcher_(executor, *this, [this](TxnBatcher::Txn txn, std::string_view token) {
           start_call(api::kTxnPath, txn.request, token, txn.deadline, std::move(txn.done));
         }) {
-    if (host_.empty() || resolve_host(host_, 0, AI_NUMERICHOST)) return;
-    rotation_.emplace(executor, host_, dial_timeout, random_seed());
-    look_up_ahead();
+    if (target_.is_name()) look_up_ahead();
   }
   ~GrpcChannel() override {
-    executor_->cancel(lookup_timer_);
     for (const auto& call : calls_) call->abandon();
     for (const auto& weak : streams_) {
       if (const auto stream = weak.lock()) stream->abandon();
@@ -342,12 +336,11 @@ class GrpcChannel final : public Channel {
     }
     const bool wants_next_address = std::exchange(wants_next_address_, false);
     if (connected()) return dial("", std::move(done));
-    const auto dial_at = [this, done = std::move(done)](const std::string& ip) {
-      if (!ip.empty()) return dial(ip, done);
-      const auto dial_any = [this, done] { dial("", done); };
-      look_up(Instant::max(), dial_any, done);
+    if (wants_next_address) target_.refresh({}, /*needs_ips=*/true);
+    const auto found = [=, this] {
+      dial(wants_next_address ? address_in_turn(target_.ips(), turn_++) : "", done);
     };
-    wants_next_address ? rotation_->next(dial_at) : dial_at("");
+    look_up(Instant::max(), found, done);
   }
 
   // Each call holds its gRPC channel, so the old connection closes when its last call has ended.
@@ -357,7 +350,7 @@ class GrpcChannel final : public Channel {
       dials_ = 0;
     }
     renew();
-    wants_next_address_ = rotates_ = rotation_.has_value();
+    wants_next_address_ = rotates_ = true;
   }
 
   void close_connection() override {
@@ -428,11 +421,8 @@ class GrpcChannel final : public Channel {
   // to this endpoint may also have taken down a name server.
   void look_up_ahead() {
     target_.refresh();
-    const Result<std::string>& known = target_.get();
-    const bool has_several = known && known->contains(',');
-    if (has_several && rotation_) rotation_->refresh();
-    lookup_timer_ =
-        executor_->run_at(executor_->now() + lookup_pauses_.next(), [this] { look_up_ahead(); });
+    const Instant next = executor_->now() + lookup_pauses_.next();
+    lookup_timer_.set(*executor_, next, [this] { look_up_ahead(); });
   }
 
   // Resolves the host again. Calls `found` once `channel_` has addresses, or else `failed`.
@@ -542,7 +532,6 @@ class GrpcChannel final : public Channel {
   const TlsFiles* tls_;
   Completions* completions_;
   Duration dial_timeout_;
-  std::string host_;
   std::uint16_t port_;
   DialTarget target_;
   bool has_target_;  // otherwise `channel_` must get no call, or gRPC would look the name up itself
@@ -556,10 +545,10 @@ class GrpcChannel final : public Channel {
   bool has_answered_ = false;                 // a probe on `channel_` got an answer
   std::shared_ptr<grpc::Channel> abandoned_;  // kept until it is tried again or a new one answers
   int dials_ = 0;                             // attempts to connect since `abandoned_` was set
-  std::optional<AddressRotation> rotation_;   // only for a host name
+  std::uint64_t turn_ = random_seed();        // so that clients move to different addresses
   bool rotates_ = false;                      // once a connection was given up
   Backoff lookup_pauses_{std::chrono::seconds(1), std::chrono::minutes(5)};
-  Executor::TimerId lookup_timer_ = 0;
+  Timer lookup_timer_;
   bool wants_next_address_ = false;
   UnaryCall::Registry calls_;
   std::vector<std::weak_ptr<StreamCall>> streams_;

@@ -42,8 +42,8 @@ std::string target_of_addresses(const std::vector<SocketAddress>& addresses) {
 
 DialTarget::DialTarget(std::string host, std::uint16_t port)
     : host_(std::move(host)),
-      is_left_to_grpc_(has_chosen_resolver() || host_.empty() ||
-                       resolve_host(host_, port, AI_NUMERICHOST)),
+      is_name_(!host_.empty() && !resolve_host(host_, port, AI_NUMERICHOST)),
+      is_left_to_grpc_(!is_name_ || has_chosen_resolver()),
       target_(by_name(host_, port)),
       lookups_(port) {
   if (!is_left_to_grpc_) target_ = lookup_failure(host_, "the name servers have not answered");
@@ -54,10 +54,11 @@ std::string DialTarget::by_name(const std::string& host, std::uint16_t port) {
   return "dns:///" + (is_ipv6 ? "%5B" + host + "%5D" : host) + ":" + std::to_string(port);
 }
 
-void DialTarget::refresh(Duration pause) {
+void DialTarget::refresh(Duration pause, bool needs_ips) {
   (void)get();
   const Instant now = BootClock::now();
-  if (is_left_to_grpc_ || now < asked_at_ + (is_looking_up() ? kLookupTimeout : pause)) return;
+  if (!is_name_ || (is_left_to_grpc_ && !needs_ips)) return;
+  if (now < asked_at_ + (is_looking_up() ? kLookupTimeout : pause)) return;
   asked_at_ = now;
   const ScopedSignalMask blocked;  // the lookup's thread inherits the mask
   lookups_.ask(host_);
@@ -66,12 +67,22 @@ void DialTarget::refresh(Duration pause) {
 const Result<std::string>& DialTarget::get() {
   for (const HostLookups::Answer& response : lookups_.take_responses()) {
     if (response.addresses) {
-      target_ = target_of_addresses(*response.addresses);
+      ips_.clear();
+      for (const SocketAddress& address : *response.addresses) ips_.push_back(address.ip());
+      if (!is_left_to_grpc_) target_ = target_of_addresses(*response.addresses);
     } else if (!target_) {
       target_ = lookup_failure(host_, response.addresses.error().message);
     }
   }
   return target_;
+}
+
+std::string address_in_turn(std::vector<std::string> ips, std::uint64_t turn) {
+  // An endpoint cannot name an address with an interface, such as "fe80::1%eth0".
+  std::erase_if(ips, [](const std::string& ip) { return ip.contains('%'); });
+  if (ips.size() < 2) return "";
+  std::ranges::sort(ips);
+  return ips[turn % ips.size()];
 }
 
 }  // namespace conclave
