@@ -1,12 +1,8 @@
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <tuple>
-#include <type_traits>
-#include <utility>
 
 #include "conclave/base/printing.h"
 
@@ -89,20 +85,6 @@ struct Error {
   friend bool operator==(const Error& a, const Error& b) {
     return a.code == b.code && a.message == b.message;
   }
-
-  // get() and the std specializations below make `auto [code, message] = error;` compile.
-  template <std::size_t Index>
-  auto& get() & {
-    return std::get<Index>(std::tie(code, message));
-  }
-  template <std::size_t Index>
-  const auto& get() const& {
-    return std::get<Index>(std::tie(code, message));
-  }
-  template <std::size_t Index>
-  auto&& get() && {
-    return std::move(get<Index>());
-  }
 };
 
 // Returns the code and the message, as in "timed_out: the lock is still held". std::format and
@@ -114,9 +96,3 @@ std::string to_text(const Error& error);
 Error errno_error(const std::string& what, int error_number);
 
 }  // namespace conclave
-
-template <>
-struct std::tuple_size<conclave::Error> : std::integral_constant<std::size_t, 2> {};
-template <std::size_t Index>
-struct std::tuple_element<Index, conclave::Error>
-    : std::conditional<Index == 0, conclave::Errc, std::string> {};

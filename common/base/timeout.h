@@ -1,9 +1,6 @@
 #pragma once
 
 #include <chrono>
-#include <concepts>
-#include <type_traits>
-#include <utility>
 
 #include "conclave/base/clock.h"
 
@@ -28,23 +25,6 @@ class Timeout {
     } else if (exact > Unbounded::zero()) {
       length_ = std::chrono::ceil<Duration>(length);
     }
-  }
-  // Accepts a type that converts to a duration, such as std::atomic<std::chrono::milliseconds>.
-  template <class Holder, class Millis = std::chrono::milliseconds>
-  requires std::convertible_to<const Holder&, Millis> ||
-      std::convertible_to<const Holder&, Duration>
-  constexpr Timeout(const Holder& holder) {  // NOLINT: implicit on purpose
-    using Length = std::conditional_t<std::convertible_to<const Holder&, Millis>, Millis, Duration>;
-    const Length length = holder;
-    *this = Timeout(length);
-  }
-  // Accepts a type whose conversion to a duration is not const.
-  template <class Holder, class Millis = std::chrono::milliseconds>
-  requires(std::convertible_to<Holder, Millis> &&
-           !std::convertible_to<const std::remove_cvref_t<Holder>&, Millis>)  //
-      constexpr Timeout(Holder&& holder) {  // NOLINT: implicit on purpose
-    const Millis length = std::forward<Holder>(holder);
-    *this = Timeout(length);
   }
 
   // Returns the time left until `deadline`, measured with the clock of that time point.

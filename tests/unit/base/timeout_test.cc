@@ -13,19 +13,9 @@ Duration length_of_timeout(Timeout timeout) {
   return timeout.length();
 }
 
-TEST(Timeout, TakesWhateverConvertsToADuration) {
-  using std::chrono::milliseconds;
-  const std::atomic<milliseconds> setting{milliseconds(7)};
-  EXPECT_EQ(length_of_timeout(setting), milliseconds(7));
-  const Duration exact(5);
-  EXPECT_EQ(length_of_timeout(std::cref(exact)), exact);
-  struct Setting {
-    // NOLINTNEXTLINE: a conversion that is implicit and not const is the point
-    operator std::chrono::milliseconds() { return length; }
-    std::chrono::milliseconds length{7};
-  } plain;
-  EXPECT_EQ(length_of_timeout(plain), plain.length);
-  EXPECT_EQ(length_of_timeout(Setting()), plain.length);
+TEST(Timeout, TakesAnyDuration) {
+  EXPECT_EQ(length_of_timeout(std::chrono::milliseconds(7)), std::chrono::milliseconds(7));
+  EXPECT_EQ(length_of_timeout(Duration(5)), Duration(5));
   EXPECT_EQ(length_of_timeout(std::chrono::hours::max()), Timeout::kLongest);
   EXPECT_EQ(length_of_timeout({}), Duration::zero());
 }

@@ -53,16 +53,9 @@ TEST(Verdict, GivesEachRefusalThatCallersActOnItsReason) {
   }
 }
 
-TEST(Verdict, AnErrorWithAReasonStillComparesAndUnpacksAsCodeAndMessage) {
-  Error error = verdict_on(Refusal::no_space).error("full");
+TEST(Verdict, AnErrorWithAReasonComparesAsCodeAndMessage) {
+  const Error error = verdict_on(Refusal::no_space).error("full");
   EXPECT_EQ(error, (Error{Errc::resource_exhausted, "full"}));
-  auto& [code, message] = error;
-  message += "!";
-  const auto [copied_code, copied_message] = error;
-  const auto& [same_code, same_message] = std::as_const(error);
-  auto [moved_code, moved_message] = Error(error);
-  EXPECT_EQ((Error{code, copied_message}), (Error{copied_code, "full!"}));
-  EXPECT_EQ((Error{same_code, same_message}), (Error{moved_code, moved_message}));
 }
 
 TEST(Verdict, KnowsWhatTheServerSays) {
