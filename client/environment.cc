@@ -8,7 +8,6 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "conclave/base/os/file.h"
 #include "conclave/base/os/path_as_meant.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/input.h"
@@ -99,8 +98,7 @@ class OptionsReader {
     path = path_as_meant(variables_.value(name));
     if (path == "-" && std::string_view(name) == kPasswordFileVariable) path = "/dev/stdin";
     if (path.empty() || ::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) == 0) return {};
-    const std::string reason = read_failure_text(path, errno);
-    return wrong(name, ": cannot read " + path + ": " + reason, Errc::io);
+    return wrong(name, errno_error(": cannot read " + path, errno).message, Errc::io);
   }
 
   // The fallback password keeps its line end, because a script may have stored it with the CR.

@@ -1,7 +1,6 @@
 #include "conclave/client/grpc/tls_files.h"
 
 #include <algorithm>
-#include <cerrno>
 #include <cstdint>
 #include <ctime>
 #include <filesystem>
@@ -9,12 +8,10 @@
 #include <system_error>
 #include <utility>
 
-#include <fcntl.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
-#include <unistd.h>
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/text/display.h"
@@ -93,9 +90,6 @@ Result<TlsTexts> read_texts(const TlsOptions& files, TlsTexts texts) {
     std::error_code unknown;
     if (path->empty() || (!text->empty() && std::filesystem::is_other(*path, unknown))) continue;
     const Result<std::string> bytes = read_file(*path);
-    if (!bytes && ::faccessat(AT_FDCWD, path->c_str(), R_OK, AT_EACCESS) != 0 && errno == EACCES) {
-      return Error{Errc::io, *path + ": cannot be read: " + read_failure_text(*path, EACCES)};
-    }
     if (!bytes && bytes.error().code == Errc::io &&
         !std::filesystem::is_directory(*path, unknown)) {
       return bytes.error();

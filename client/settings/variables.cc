@@ -149,8 +149,7 @@ Result<void> Variables::add_settings_file() {
   // A service's user may get its endpoints from the environment because the host's file is private.
   if (has_endpoints && !named && closed) return {};
   if (!std::filesystem::is_regular_file(path, failure)) {
-    const std::string reason =
-        failure ? read_failure_text(path, failure.value()) : "it is not a regular file";
+    const std::string reason = failure ? failure.message() : "it is not a regular file";
     return Error{Errc::io, printable((named ? kSettingsFileVariable + std::string(": ") : "") +
                                      "cannot read " + path + ": " + reason)};
   }

@@ -168,39 +168,10 @@ Result<void> create_file(const fs::path& path, std::string_view text, const File
   return {};
 }
 
-std::string read_failure_text(const fs::path& path, int error_number) {
-  std::string text = std::generic_category().message(error_number);
-  if (error_number != EACCES) return text;
-  // The obstacle is the last part of the path that this process can see.
-  std::error_code failure;
-  fs::path obstacle = fs::absolute(path, failure);
-  struct stat status {};
-  while (::stat(obstacle.c_str(), &status) != 0) {
-    if (errno != EACCES || !obstacle.has_relative_path()) return text;
-    const fs::path target = fs::read_symlink(obstacle, failure);
-    obstacle = failure ? obstacle.parent_path() : obstacle.parent_path() / target;
-  }
-  const bool is_folder = S_ISDIR(status.st_mode);
-  const mode_t permissions = status.st_mode & (is_folder ? S_IXGRP | S_IXOTH : S_IRGRP | S_IROTH);
-  // With an access list, the group's bits of the mode are only an upper limit.
-  if ((permissions != S_IXGRP && permissions != S_IRGRP) || status.st_uid == ::geteuid() ||
-      status.st_gid == ::getegid() || ::group_member(status.st_gid) != 0 ||
-      ::getxattr(obstacle.c_str(), kPosixList, nullptr, 0) > 0) {
-    return text;
-  }
-  std::string buffer(1 << 20, '\0');  // for the names of all the group's members
-  group entry{};
-  group* found = nullptr;
-  ::getgrgid_r(status.st_gid, &entry, buffer.data(), buffer.size(), &found);
-  return formatted("{}; this process is not in the group {}, which may {}", text,
-                   found != nullptr ? found->gr_name : std::to_string(status.st_gid),
-                   is_folder ? "enter " + obstacle.string() : "read the file");
-}
-
 Result<std::string> read_file(const fs::path& path, std::size_t bytes_max) {
   const auto failed = [&path](int error) {
     return Error{error == ENOENT ? Errc::not_found : Errc::io,
-                 formatted("cannot read {}: {}", path.string(), read_failure_text(path, error))};
+                 errno_error("cannot read " + path.string(), error).message};
   };
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!file.valid()) return failed(errno);

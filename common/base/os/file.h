@@ -56,8 +56,4 @@ Result<void> check_replaceable(const std::filesystem::path& old);
 Result<void> write_successor(const std::filesystem::path& fresh, const std::filesystem::path& old,
                              std::string_view bytes);
 
-// The system's text for the errno with which `path` could not be opened for reading. If the file or
-// one of its folders admits a group that this process is not in, the text names that group.
-std::string read_failure_text(const std::filesystem::path& path, int error_number);
-
 }  // namespace conclave

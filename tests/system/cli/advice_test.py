@@ -160,9 +160,7 @@ class Advice(Rig):
             os.chown(self.folder / name, 0, group.gr_gid)
             os.chmod(self.folder / name, mode)
         (self.folder / "link").symlink_to("keys/key")
-        outside = f"; this process is not in the group {group.gr_name}, which may "
-        for name, advice in (("key", outside + "read the file"), ("private", ""), ("keys/key", f"{outside}enter {self.folder}/keys"),
-                             ("link", f"{outside}enter {self.folder}/keys")):
+        for name in "key", "private", "keys/key", "link":
             tls = f"CONCLAVE_ENDPOINTS=https://{self.endpoints} CONCLAVE_CERT={name} CONCLAVE_KEY={name}"
             (self.folder / "settings").write_text(tls.replace(" ", "\n"))
             (self.folder / "settings").chmod(0o644)
@@ -170,7 +168,7 @@ class Advice(Rig):
                               f"CONCLAVE_ENDPOINTS={self.endpoints} CONCLAVE_USER=ann CONCLAVE_PASSWORD_FILE={name}"):
                 done = subprocess.run([program, "get", "x"], cwd=self.folder, env=dict(one.split("=") for one in variables.split()),
                                       user=65534, group=65534, extra_groups=[], capture_output=True, text=True, timeout=60, check=False)
-                self.assertTrue(done.stderr.endswith(f"Permission denied{advice}\n"), f"{variables}: {done.stderr}")
+                self.assertTrue(done.stderr.endswith("Permission denied\n"), f"{variables}: {done.stderr}")
 
     def test_the_command_of_a_refusal_grants_what_is_missing(self) -> None:
         self.said("semaphore pool --limit 1 -- true", 0)

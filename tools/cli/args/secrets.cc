@@ -69,7 +69,7 @@ Result<std::string> read_password_file(const std::string& path) {
       path == "-" ? nullptr : std::fopen(path.c_str(), "rbe"), std::fclose);
   std::FILE* const file = path == "-" ? stdin : opened.get();
   if (file == nullptr) {
-    const Error error = failure(read_failure_text(path, errno));
+    const Error error = failure(std::generic_category().message(errno));
     // NOLINTNEXTLINE(concurrency-mt-unsafe): one thread yet
     const char* key = std::getenv(kPasswordCopyVariable);
     if (auto copy = read_password_copy(key != nullptr ? key : "", path)) return *std::move(copy);

@@ -115,7 +115,7 @@ Result<void> check_settings_of_file(const Arguments& arguments) {
     if (!arguments.is_from_settings_file(flag)) continue;
     const std::string path = arguments.get(flag);
     if (::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) != 0) {
-      const std::string reason = read_failure_text(path, errno);
+      const std::string reason = std::generic_category().message(errno);
       return wrong(flag, (": " + path).append(": cannot be read: ").append(reason));
     }
     const TextFlag partner = flag == kCertFlag ? kKeyFlag : kCertFlag;
