@@ -1,11 +1,9 @@
 #include "conclave/base/metrics.h"
 
-#include <charconv>
-#include <cstdio>
-
 #include <absl/strings/str_replace.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/utf8.h"
 
 namespace conclave {
@@ -13,18 +11,6 @@ namespace {
 
 double seconds(std::chrono::steady_clock::duration duration) {
   return std::chrono::duration<double>(duration).count();
-}
-
-std::string text_of(double value) {
-  std::array<char, 32> digits;
-  return {digits.data(), std::to_chars(digits.begin(), digits.end(), value).ptr};
-}
-
-// Formats a bucket's upper bound in seconds, as other exporters do: 0.0001.
-std::string step_text(std::chrono::steady_clock::duration end) {
-  std::array<char, 32> digits;
-  return {digits.data(), static_cast<std::size_t>(
-                             std::snprintf(digits.data(), digits.size(), "%g", seconds(end)))};
 }
 
 // Escapes backslashes, quotes and newlines for a label value.
@@ -62,7 +48,9 @@ void MetricsText::add(Labels labels, const DurationHistogram& histogram) {
   std::uint64_t count = 0;
   for (std::size_t step = 0; step < histogram.steps_; ++step) {
     count += histogram.counts_[step].load(std::memory_order_relaxed);
-    add("_bucket", labels, static_cast<double>(count), step_text(histogram.bounds_[step]));
+    // Other exporters write a bound as 0.0001, too, and queries compare it as text.
+    const std::string bound = formatted("{:g}", seconds(histogram.bounds_[step]));
+    add("_bucket", labels, static_cast<double>(count), bound);
   }
   count += histogram.counts_[histogram.steps_].load(std::memory_order_relaxed);
   add("_bucket", labels, static_cast<double>(count), "+Inf");
@@ -90,7 +78,7 @@ void MetricsText::add(std::string_view ending, Labels labels, double value,
   for (const auto& [label, content] : labels) add_label(label, content);
   if (!step.empty()) add_label("le", step);
   if (separator == ',') text_ += '}';
-  text_.append(" ").append(text_of(value)).append("\n");
+  text_ += formatted(" {}\n", value);
 }
 
 }  // namespace conclave

@@ -38,10 +38,12 @@ void turn_on(int fd, int level, int option, int on = 1) {
   setsockopt(fd, level, option, &on, sizeof(on));
 }
 
-// Returns a socket that is bound to the port, or the negated errno.
-int bind_to(SocketAddress address, std::uint16_t port, bool is_only_one) {
-  const int fd = socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return -errno;
+UniqueFd stream_socket(int family) {
+  return UniqueFd(socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+}
+
+// Sets errno if it returns false.
+bool bind_to(int fd, SocketAddress address, std::uint16_t port, bool is_only_one) {
   turn_on(fd, SOL_SOCKET, SO_REUSEADDR);
   // Accepted connections inherit these options. Without keep-alive, a connection whose client
   // vanished would stay open for ever, with all that its calls hold.
@@ -57,10 +59,7 @@ int bind_to(SocketAddress address, std::uint16_t port, bool is_only_one) {
   } else {
     reinterpret_cast<sockaddr_in*>(any)->sin_port = htons(port);
   }
-  if (bind(fd, any, address.size) == 0) return fd;
-  const int why = errno;
-  close(fd);
-  return -why;
+  return bind(fd, any, address.size) == 0;
 }
 
 // 0 if there is no such file.
@@ -73,12 +72,9 @@ std::uint64_t inode_of(const char* path) {
 bool is_abandoned(const sockaddr_un& address) {
   struct stat found {};
   if (lstat(address.sun_path, &found) != 0 || !S_ISSOCK(found.st_mode)) return false;
-  const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return false;
+  const UniqueFd probe = stream_socket(AF_UNIX);
   const auto* any = reinterpret_cast<const sockaddr*>(&address);
-  const bool refused = connect(fd, any, sizeof(address)) != 0 && errno == ECONNREFUSED;
-  close(fd);
-  return refused;
+  return probe && connect(probe.get(), any, sizeof(address)) != 0 && errno == ECONNREFUSED;
 }
 
 std::string shortage_text(const Url& url) {
@@ -108,22 +104,18 @@ Result<void> Acceptor::bind_all() {
   int why = EADDRNOTAVAIL;
   if (!addresses) return failure(why);
   for (const SocketAddress& address : *addresses) {
-    const int fd = bind_to(address, url_.port, addresses->size() == 1);
-    if (fd >= 0) {
-      listeners_.push_back(fd);
-      url_.port = SocketAddress::of_socket(fd).port();
+    UniqueFd fd = stream_socket(address.family());
+    if (fd && bind_to(fd.get(), address, url_.port, addresses->size() == 1)) {
+      url_.port = SocketAddress::of_socket(fd.get()).port();
+      listeners_.push_back(std::move(fd));
       continue;
     }
-    why = -fd;
+    why = errno;
     // A name may also resolve to an address family that this host does not have: skip it. A port
     // that is in use or forbidden is an error in any family.
-    if (why == EADDRINUSE || why == EACCES) {
-      stop();
-      break;
-    }
+    if (why == EADDRINUSE || why == EACCES) return failure(why);
   }
-  if (!listeners_.empty()) return {};
-  return failure(why);
+  return listeners_.empty() ? failure(why) : Result<void>();
 }
 
 Result<void> Acceptor::bind_local() {
@@ -132,17 +124,14 @@ Result<void> Acceptor::bind_local() {
   if (url_.socket_path.size() >= sizeof(address.sun_path)) return failure(ENAMETOOLONG);
   url_.socket_path.copy(address.sun_path, url_.socket_path.size());
   if (is_abandoned(address)) unlink(address.sun_path);
-  const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return failure(errno);
+  UniqueFd fd = stream_socket(AF_UNIX);
   const auto* any = reinterpret_cast<const sockaddr*>(&address);
   // Listen at once: another server that starts now would take a file without a listener for an
   // abandoned one.
-  if (::bind(fd, any, sizeof(address)) != 0 || listen(fd, SOMAXCONN) != 0) {
-    const int why = errno;
-    close(fd);
-    return failure(why);
+  if (!fd || ::bind(fd.get(), any, sizeof(address)) != 0 || listen(fd.get(), SOMAXCONN) != 0) {
+    return failure(errno);
   }
-  listeners_.push_back(fd);
+  listeners_.push_back(std::move(fd));
   socket_inode_ = inode_of(address.sun_path);
   return {};
 }
@@ -152,11 +141,11 @@ Error Acceptor::failure(int why) const {
 }
 
 Result<void> Acceptor::start(Take take, OnShortage on_shortage) {
-  for (const int listener : listeners_) {
-    if (listen(listener, SOMAXCONN) != 0) return failure(errno);
+  for (const UniqueFd& listener : listeners_) {
+    if (listen(listener.get(), SOMAXCONN) != 0) return failure(errno);
   }
   return try_to_start([&] {
-    stop_fd_ = needed_descriptor(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+    stop_fd_ = UniqueFd(needed_descriptor(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)));
     thread_ = std::thread(
         [this, take = std::move(take), tell = std::move(on_shortage)] { run(take, tell); });
   });
@@ -164,29 +153,29 @@ Result<void> Acceptor::start(Take take, OnShortage on_shortage) {
 
 void Acceptor::stop() {
   if (thread_.joinable()) {
-    eventfd_write(stop_fd_, 1);
+    eventfd_write(stop_fd_.get(), 1);
     thread_.join();
   }
-  if (stop_fd_ >= 0) close(std::exchange(stop_fd_, -1));
+  stop_fd_.reset();
   // Remove the file before closing the socket: afterwards a new server may already have replaced it
   // with its own.
   if (url_.is_local() && !listeners_.empty() &&
       inode_of(url_.socket_path.c_str()) == socket_inode_) {
     unlink(url_.socket_path.c_str());
   }
-  for (const int listener : std::exchange(listeners_, {})) close(listener);
+  listeners_.clear();
 }
 
 void Acceptor::run(const Take& take, const OnShortage& on_shortage) const {
   auto quiet_until = std::chrono::steady_clock::time_point::min();
-  std::vector<pollfd> polled{{stop_fd_, POLLIN, 0}};
-  for (const int listener : listeners_) polled.push_back({listener, POLLIN, 0});
+  std::vector<pollfd> polled{{stop_fd_.get(), POLLIN, 0}};
+  for (const UniqueFd& listener : listeners_) polled.push_back({listener.get(), POLLIN, 0});
   while (true) {
     poll(polled.data(), polled.size(), -1);
     if (polled.front().revents != 0) return;
     bool exhausted = false;
     for (std::size_t i = 1; i < polled.size(); ++i) {
-      if (polled[i].revents != 0) accept_all(polled[i].fd, take, exhausted);
+      if (polled[i].revents != 0 && !accept_all(polled[i].fd, take)) exhausted = true;
     }
     if (exhausted && on_shortage && std::chrono::steady_clock::now() >= quiet_until) {
       quiet_until = std::chrono::steady_clock::now() + kShortageReportPause;
@@ -213,22 +202,17 @@ bool Acceptor::has_room(int listener) const {
   return static_cast<rlim_t>(lowest) + left < limit.rlim_cur;
 }
 
-void Acceptor::accept_all(int listener, const Take& take, bool& exhausted) const {
-  while (true) {
-    if (!has_room(listener)) {
-      exhausted = true;
-      return;
-    }
+// Returns false if descriptors or memory have run out.
+bool Acceptor::accept_all(int listener, const Take& take) const {
+  while (has_room(listener)) {
     const int connection = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (connection >= 0) {
       take(listener, connection);
-      continue;
+    } else if (errno != EINTR && errno != ECONNABORTED) {
+      return errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM;
     }
-    if (errno == EINTR || errno == ECONNABORTED) continue;
-    exhausted =
-        exhausted || errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM;
-    return;
   }
+  return false;
 }
 
 }  // namespace conclave

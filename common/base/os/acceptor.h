@@ -7,6 +7,7 @@
 #include <thread>
 #include <vector>
 
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/base/result.h"
 #include "conclave/base/text/url.h"
 
@@ -61,13 +62,13 @@ class Acceptor {
   Error failure(int why) const;
   void run(const Take& take, const OnShortage& on_shortage) const;
   bool has_room(int listener) const;
-  void accept_all(int listener, const Take& take, bool& exhausted) const;
+  bool accept_all(int listener, const Take& take) const;
 
   const int reserved_descriptors_;
   Url url_;
-  std::vector<int> listeners_;
+  std::vector<UniqueFd> listeners_;
   std::uint64_t socket_inode_ = 0;  // of the local socket's file
-  int stop_fd_ = -1;
+  UniqueFd stop_fd_;
   std::thread thread_;
 };
 
