@@ -222,239 +222,212 @@ using AcquireOptionsOf = decltype(options_of(&Class::async_acquire));
 }  // namespace asio_detail
 
 // Opens a session, like Session::open(). `store` may be a Client.
-template <class Token>
-auto async_open_session(Store& store, SessionOptions session, AsyncOptions options, Token&& token) {
+auto async_open_session(Store& store, SessionOptions session, AsyncOptions options, auto&& token) {
   return asio_detail::initiate<Result<Session>>(
       std::move(options),
       [&store, session](auto own, auto done) {
         Session::async_open(store, session, std::move(own), std::move(done));
       },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
-template <class Token>
-auto async_open_session(Store& store, SessionOptions session, Token&& token) {
-  return conclave::async_open_session(store, session, {}, std::forward<Token>(token));
+auto async_open_session(Store& store, SessionOptions session, auto&& token) {
+  return conclave::async_open_session(store, session, {}, std::forward<decltype(token)>(token));
 }
 
 // Closes the session, like Session::close(). This call cannot be cancelled.
-template <class Token>
-auto async_close(Session& session, Token&& token) {
+auto async_close(Session& session, auto&& token) {
   return asio_detail::initiate<Result<void>>(
       AsyncOptions(), [&session](const auto&, auto done) { session.async_close(std::move(done)); },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
 
 // Completes with success when `held` is lost. `held` is a Session, lock, leadership or permit.
-template <class Held, class Token>
-auto async_lost(const Held& held, AsyncOptions options, Token&& token) {
+auto async_lost(const auto& held, AsyncOptions options, auto&& token) {
   return asio_detail::initiate<Result<void>>(
       std::move(options),
       [&held](auto own, auto done) { held.async_lost(std::move(own), std::move(done)); },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
-template <class Held, class Token>
-auto async_lost(const Held& held, Token&& token) {
-  return conclave::async_lost(held, {}, std::forward<Token>(token));
+auto async_lost(const auto& held, auto&& token) {
+  return conclave::async_lost(held, {}, std::forward<decltype(token)>(token));
 }
 
 // Waits until the session's state differs from `seen`, like Session::next_state().
-template <class Token>
 auto async_next_state(const Session& session, SessionState seen, AsyncOptions options,
-                      Token&& token) {
+                      auto&& token) {
   return asio_detail::initiate<Result<SessionState>>(
       std::move(options),
       [&session, seen](auto own, auto done) {
         session.async_next_state(seen, std::move(own), std::move(done));
       },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
-template <class Token>
-auto async_next_state(const Session& session, SessionState seen, Token&& token) {
-  return conclave::async_next_state(session, seen, {}, std::forward<Token>(token));
+auto async_next_state(const Session& session, SessionState seen, auto&& token) {
+  return conclave::async_next_state(session, seen, {}, std::forward<decltype(token)>(token));
 }
 
 // Commits a transaction. `options` is an AsyncOptions if `txn` came from a lock's txn(), and a
 // CallOptions if it came from a Client.
-template <class Transaction, class Token>
+template <class Transaction>
 auto async_commit(Transaction txn, asio_detail::CommitOptionsOf<Transaction> options,
-                  Token&& token) {
+                  auto&& token) {
   return asio_detail::initiate<Result<TxnResult>>(
       std::move(options),
       [txn = std::move(txn)](auto&& own, auto done) {
         txn.async_commit(std::forward<decltype(own)>(own), std::move(done));
       },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
-template <class Transaction, class Token>
-auto async_commit(Transaction txn, Token&& token) {
-  return conclave::async_commit(std::move(txn), {}, std::forward<Token>(token));
+auto async_commit(auto txn, auto&& token) {
+  return conclave::async_commit(std::move(txn), {}, std::forward<decltype(token)>(token));
 }
 
 // Commits `txn` and releases its lock or leadership, like GuardedTxn::commit_and_release().
-template <class Token>
-auto async_commit_and_release(GuardedTxn txn, AsyncOptions options, Token&& token) {
+auto async_commit_and_release(GuardedTxn txn, AsyncOptions options, auto&& token) {
   return asio_detail::initiate<Result<TxnResult>>(
       std::move(options),
       [txn = std::move(txn)](auto own, auto done) {
         txn.async_commit_and_release(std::move(own), std::move(done));
       },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
-template <class Token>
-auto async_commit_and_release(GuardedTxn txn, Token&& token) {
-  return conclave::async_commit_and_release(std::move(txn), {}, std::forward<Token>(token));
+auto async_commit_and_release(GuardedTxn txn, auto&& token) {
+  return conclave::async_commit_and_release(std::move(txn), {}, std::forward<decltype(token)>(token));
 }
 
-template <class ClientType, class Token>
+template <class ClientType>
 auto async_get(ClientType& client, Get get, asio_detail::CallOptionsOf<ClientType> options,
-               Token&& token) {
+               auto&& token) {
   return asio_detail::initiate<Result<GetResult>>(
       std::move(options),
       [&client, get = std::move(get)](const auto& own, auto done) {
         client.async_get(get, own, std::move(done));
       },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
-template <class ClientType, class Token>
-auto async_get(ClientType& client, Get get, Token&& token) {
-  return conclave::async_get(client, std::move(get), {}, std::forward<Token>(token));
+auto async_get(auto& client, Get get, auto&& token) {
+  return conclave::async_get(client, std::move(get), {}, std::forward<decltype(token)>(token));
 }
 
-template <class ClientType, class Token>
+template <class ClientType>
 auto async_put(ClientType& client, Put put, asio_detail::CallOptionsOf<ClientType> options,
-               Token&& token) {
+               auto&& token) {
   return asio_detail::initiate<Result<PutResult>>(
       std::move(options),
       [&client, put = std::move(put)](const auto& own, auto done) {
         client.async_put(put, own, std::move(done));
       },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
-template <class ClientType, class Token>
-auto async_put(ClientType& client, Put put, Token&& token) {
-  return conclave::async_put(client, std::move(put), {}, std::forward<Token>(token));
+auto async_put(auto& client, Put put, auto&& token) {
+  return conclave::async_put(client, std::move(put), {}, std::forward<decltype(token)>(token));
 }
 
 // Acquires a Mutex, SharedMutex, MultiMutex or Semaphore.
-template <class Source, class Token>
-auto async_acquire(Source& source, asio_detail::AcquireOptionsOf<Source> options, Token&& token) {
+template <class Source>
+auto async_acquire(Source& source, asio_detail::AcquireOptionsOf<Source> options, auto&& token) {
   return asio_detail::initiate<decltype(source.acquire())>(
       std::move(options),
       [&source](auto own, auto done) { source.async_acquire(std::move(own), std::move(done)); },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
-template <class Source, class Token>
-auto async_acquire(Source& source, Token&& token) {
-  return conclave::async_acquire(source, {}, std::forward<Token>(token));
+auto async_acquire(auto& source, auto&& token) {
+  return conclave::async_acquire(source, {}, std::forward<decltype(token)>(token));
 }
 
-template <class SharedMutexType, class Token>
-auto async_acquire_shared(SharedMutexType& mutex, AsyncOptions options, Token&& token) {
+auto async_acquire_shared(auto& mutex, AsyncOptions options, auto&& token) {
   return asio_detail::initiate<decltype(mutex.acquire_shared())>(
       std::move(options),
       [&mutex](auto own, auto done) {
         mutex.async_acquire_shared(std::move(own), std::move(done));
       },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
-template <class SharedMutexType, class Token>
-auto async_acquire_shared(SharedMutexType& mutex, Token&& token) {
-  return conclave::async_acquire_shared(mutex, {}, std::forward<Token>(token));
+auto async_acquire_shared(auto& mutex, auto&& token) {
+  return conclave::async_acquire_shared(mutex, {}, std::forward<decltype(token)>(token));
 }
 
-template <class ElectionType, class Token>
-auto async_campaign(ElectionType& election, std::string value, AsyncOptions options,
-                    Token&& token) {
+auto async_campaign(auto& election, std::string value, AsyncOptions options,
+                    auto&& token) {
   return asio_detail::initiate<decltype(election.campaign(std::string()))>(
       std::move(options),
       [&election, value = std::move(value)](auto own, auto done) {
         election.async_campaign(value, std::move(own), std::move(done));
       },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
-template <class ElectionType, class Token>
-auto async_campaign(ElectionType& election, std::string value, Token&& token) {
-  return conclave::async_campaign(election, std::move(value), {}, std::forward<Token>(token));
+auto async_campaign(auto& election, std::string value, auto&& token) {
+  return conclave::async_campaign(election, std::move(value), {}, std::forward<decltype(token)>(token));
 }
 
 // Waits until an election's Observer reports the next change.
-template <class ObserverType, class Token>
-auto async_next_leader(ObserverType& observer, AsyncOptions options, Token&& token) {
+auto async_next_leader(auto& observer, AsyncOptions options, auto&& token) {
   return asio_detail::initiate<decltype(observer.next())>(
       std::move(options),
       [&observer](auto own, auto done) { observer.async_next(std::move(own), std::move(done)); },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
-template <class ObserverType, class Token>
-auto async_next_leader(ObserverType& observer, Token&& token) {
-  return conclave::async_next_leader(observer, {}, std::forward<Token>(token));
+auto async_next_leader(auto& observer, auto&& token) {
+  return conclave::async_next_leader(observer, {}, std::forward<decltype(token)>(token));
 }
 
 // Waits until a Directory has a newer view than `seen`.
-template <class DirectoryType, class Token>
-auto async_next_view(const DirectoryType& directory, decltype(directory.view()) seen,
-                     AsyncOptions options, Token&& token) {
+auto async_next_view(const auto& directory, decltype(directory.view()) seen,
+                     AsyncOptions options, auto&& token) {
   return asio_detail::initiate<decltype(directory.next(seen))>(
       std::move(options),
       [&directory, seen = std::move(seen)](auto own, auto done) {
         directory.async_next(seen, std::move(own), std::move(done));
       },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
-template <class DirectoryType, class Token>
-auto async_next_view(const DirectoryType& directory, decltype(directory.view()) seen,
-                     Token&& token) {
-  return conclave::async_next_view(directory, std::move(seen), {}, std::forward<Token>(token));
+auto async_next_view(const auto& directory, decltype(directory.view()) seen,
+                     auto&& token) {
+  return conclave::async_next_view(directory, std::move(seen), {}, std::forward<decltype(token)>(token));
 }
 
 // Waits until an instance is registered, like Registration::wait().
-template <class RegistrationType, class Token>
-auto async_wait_registered(RegistrationType& registration, AsyncOptions options, Token&& token) {
+auto async_wait_registered(auto& registration, AsyncOptions options, auto&& token) {
   return asio_detail::initiate<Result<void>>(
       std::move(options),
       [&registration](auto own, auto done) {
         registration.async_wait(std::move(own), std::move(done));
       },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
-template <class RegistrationType, class Token>
-auto async_wait_registered(RegistrationType& registration, Token&& token) {
-  return conclave::async_wait_registered(registration, {}, std::forward<Token>(token));
+auto async_wait_registered(auto& registration, auto&& token) {
+  return conclave::async_wait_registered(registration, {}, std::forward<decltype(token)>(token));
 }
 
 // Works like Registration::withdraw(). This call takes at most 5 s, and cannot be cancelled.
-template <class RegistrationType, class Token>
-auto async_withdraw(RegistrationType& registration, Token&& token) {
+auto async_withdraw(auto& registration, auto&& token) {
   return asio_detail::initiate<Result<void>>(
       AsyncOptions(),
       [&registration](const auto&, auto done) { registration.async_withdraw(std::move(done)); },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
 
 // Closes the registry, like Registry::close(). This call cannot be cancelled.
-template <class RegistryType, class Token>
-auto async_close_registry(RegistryType& registry, Token&& token) {
+auto async_close_registry(auto& registry, auto&& token) {
   return asio_detail::initiate<Result<void>>(
       AsyncOptions(),
       [&registry](const auto&, auto done) { registry.async_close(std::move(done)); },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
 
 // Releases a lock, a leadership or a permit. This call takes at most 5 s, and cannot be cancelled.
-template <class Held, class Token>
-auto async_release(Held& held, Token&& token) {
+auto async_release(auto& held, auto&& token) {
   return asio_detail::initiate<Result<void>>(
       AsyncOptions(), [&held](const auto&, auto done) { held.async_release(std::move(done)); },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
 
 // Like async_release(), but calls Permit::async_release_paused().
-template <class Held, class Token>
-auto async_release_paused(Held& permit, Token&& token) {
+auto async_release_paused(auto& permit, auto&& token) {
   return asio_detail::initiate<Result<void>>(
       AsyncOptions(),
       [&permit](const auto&, auto done) { permit.async_release_paused(std::move(done)); },
-      std::forward<Token>(token));
+      std::forward<decltype(token)>(token));
 }
 
 }  // namespace conclave
