@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/session/await.h"
+#include "conclave/session/key_part.h"
 #include "conclave/session/key_roots.h"
 #include "conclave/session/own_hold.h"
 #include "conclave/session/store_calls.h"
@@ -98,6 +99,15 @@ void async_wait_on_session(const std::shared_ptr<SessionCore>& session, TurnConf
 
 }  // namespace
 
+// Only an election that is used for failover has "m/" keys (failover/KEYS.md).
+constexpr ElectionCheck kFailoverCheck{
+    [](const std::string& name) {
+      const std::string records = std::string(roots::kElections) + encode_part(name) + "/m/";
+      return Get{.key = records, .range_end = prefix_end(records), .limit = 1};
+    },
+    " is an election with hooks, and a lock in its queue would block a failover; give the lock "
+    "another name"};
+
 TurnConfig lock_config(const std::vector<std::string>& names, const std::string& label,
                        bool shared) {
   TurnConfig config;
@@ -115,6 +125,7 @@ TurnConfig lock_config(const std::vector<std::string>& names, const std::string&
 
 std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfig config) {
   const bool reuses_keys = config.is_lock() && !config.needs_new_key;
+  if (config.is_lock()) config.election_check = &kFailoverCheck;
   // The Claim calls this lambda only once, so the lambda may move from `config`.
   auto make_machine = [config = std::move(config)](LeaseId lease, std::uint64_t nonce) mutable {
     config.lease = lease;

@@ -16,6 +16,9 @@
 
 namespace conclave::session {
 
+// The check that make_turn() gives to every lock.
+extern const ElectionCheck kFailoverCheck;
+
 // Returns the config with which this process takes the locks `names`, including the keys' value.
 TurnConfig lock_config(const std::vector<std::string>& names, const std::string& label,
                        bool shared);

@@ -14,6 +14,12 @@ namespace conclave::session {
 // The most locks that one contender may take, since a transaction is limited to 128 operations.
 constexpr std::size_t kNamesMax = 32;
 
+// Keeps a lock from waiting behind an election's candidate if `read(name)` finds a key.
+struct ElectionCheck {
+  Get (*read)(const std::string& name);
+  const char* refusal;  // follows the name in the error
+};
+
 struct TurnConfig {
   std::string name;
   TurnKind kind = TurnKind::lock;
@@ -30,6 +36,7 @@ struct TurnConfig {
   // make an election do the same.
   bool reports_restore = false;
   bool is_of_recipe = false;  // another recipe has chosen the name, so it may begin with "+"
+  const ElectionCheck* election_check = nullptr;
 
   bool is_lock() const { return kind == TurnKind::lock; }
   std::vector<std::string> names() const {

@@ -20,8 +20,6 @@
 #include <variant>
 
 #include "conclave/base/check.h"
-#include "conclave/session/key_part.h"
-#include "conclave/session/key_roots.h"
 #include "conclave/session/session_machine.h"
 #include "conclave/session/turn/key_break.h"
 #include "conclave/store/expected_refusal.h"
@@ -156,11 +154,10 @@ void TurnMachine::release() {
   keys_.remove();
 }
 
-// A lock and an election with the same name share one queue, so the lock could block a failover. If
-// a candidate is ahead of us, read the election's "m/" keys, which exist only if it is used for
-// failover (failover/KEYS.md). If any exist, on_election_read() refuses the lock.
+// A lock and an election with the same name share one queue. If a candidate is ahead of us, run the
+// caller's check of that election; see TurnConfig::election_check.
 bool TurnMachine::check_for_election(Instant now, Reads queues) {
-  if (!config_.is_lock() || config_.only_if_free) return false;
+  if (config_.election_check == nullptr || config_.only_if_free) return false;
   for (; checked_names_ < keys_.size(); ++checked_names_) {
     const OwnKey& own = keys_[checked_names_];
     const auto is_candidate = [&own](const KeyValue& kv) {
@@ -168,24 +165,20 @@ bool TurnMachine::check_for_election(Instant now, Reads queues) {
     };
     if (std::ranges::none_of(std::get<GetResult>(queues[checked_names_]).kvs, is_candidate))
       continue;
-    const std::string records = std::string(roots::kElections) + encode_part(own.name) + "/m/";
-    Txn txn;
-    txn.success.emplace_back(Get{.key = records, .range_end = prefix_end(records), .limit = 1});
-    send(now, std::move(txn));
+    send(now, {.success = {config_.election_check->read(own.name)}});
     checks_election_ = true;
     return true;
   }
   return false;
 }
 
-// Refuses the lock if the election has "m/" keys. If we lack permission to read them, keep waiting.
+// Refuses the lock if the check has found a key. If we lack permission to read, keep waiting.
 void TurnMachine::on_election_read(Instant now, const Result<TxnResult>& response) {
   if (!response && is_transient(response.error().code)) return retry(now, response.error());
   if (!response) expect_refusal();
   const std::string& name = keys_[checked_names_++].name;
   if (!response || read_at(*response, 0).kvs.empty()) return reread_queue(now);
-  leave({Errc::refused, name + " is an election with hooks, and a lock in its queue would block a "
-                               "failover; give the lock another name"});
+  leave({Errc::refused, name + config_.election_check->refusal});
 }
 
 void TurnMachine::on_request_failed(Instant now, const Error& error) {

@@ -24,6 +24,7 @@ class TurnMachineTest : public ::testing::Test {
   void start(TurnConfig config = {}, TurnKind kind = TurnKind::election) {
     config.name = "n";
     config.kind = kind;
+    if (config.is_lock()) config.election_check = &kFailoverCheck;
     config.lease = 1;
     config.nonce = 2;
     machine_.emplace(std::move(config));
