@@ -66,6 +66,14 @@ Result<void> use_password_file(const std::string& path, client::Credentials& cre
   return {};
 }
 
+// Makes the core's calls of a user's callback run on the loop's thread. Keeps an empty one empty.
+template <class T>
+std::function<void(const T&)> for_user(client::LoopExecutor& loop,
+                                       const std::function<void(const T&)>& tell) {
+  if (!tell) return nullptr;
+  return [&loop, tell](const T& news) { loop.call_user([tell, news] { tell(news); }); };
+}
+
 Result<client::Credentials> credentials_of(const ClientOptions& options,
                                            client::LoopExecutor& loop) {
   client::Credentials credentials{.user = options.user,
@@ -82,11 +90,7 @@ Result<client::Credentials> credentials_of(const ClientOptions& options,
   if (!is_utf8(credentials.password) || !is_utf8(credentials.fallback_password)) {
     return Error{Errc::invalid_argument, "the password must be UTF-8"};
   }
-  if (options.on_login_refused) {
-    credentials.on_refused = [&loop, tell = options.on_login_refused](const Error& error) {
-      loop.call_user([tell, error] { tell(error); });
-    };
-  }
+  credentials.on_refused = for_user(loop, options.on_login_refused);
   return credentials;
 }
 
@@ -98,18 +102,6 @@ client::ClientMonitor::Listener event_listener_of(const ClientOptions& options,
   return [&loop, &tell = options.on_event](const ClientEvent& event) {
     loop.post_to_own_thread([&loop, &tell, event] { loop.call_user([&] { tell(event); }); });
   };
-}
-
-std::unique_ptr<client::ClusterCheck> cluster_check_of(const ClientOptions& options,
-                                                       client::LoopExecutor& loop, StoreCore& core,
-                                                       ChannelFactory& channels) {
-  std::function<void(const std::string&)> warn;
-  if (options.on_clusters_differ) {
-    warn = [&loop, tell = options.on_clusters_differ](const std::string& line) {
-      loop.call_user([tell, line] { tell(line); });
-    };
-  }
-  return std::make_unique<client::ClusterCheck>(core, channels, std::move(warn));
 }
 
 std::unique_ptr<client::SettingsCheck> settings_check_of(const ClientOptions& options,
@@ -155,7 +147,10 @@ void end_on_other_thread(client::LoopExecutor& loop, const std::function<void()>
 }  // namespace
 
 void Client::Impl::start_checks() {
-  if (!cluster_check) cluster_check = cluster_check_of(options, loop, *core, *channels);
+  if (!cluster_check) {
+    cluster_check = std::make_unique<client::ClusterCheck>(
+        *core, *channels, for_user(loop, options.on_clusters_differ));
+  }
   cluster_check->set_endpoints(core->endpoints().names(core->endpoints().given()));
   core->set_cluster_check(cluster_check.get());
   settings_check = settings_check_of(options, loop, *core, *channels);
@@ -341,14 +336,9 @@ struct Watcher::State {
   explicit State(client::LoopExecutor& on) : loop(&on) {}
 
   void deliver(const WatchNotice& notice) {
-    switch (notice.kind) {
-      case WatchNotice::Kind::compacted:
-        return notices.end(notice);
-      case WatchNotice::Kind::failed:
-        return notices.end(notice.error);
-      default:
-        return notices.push(notice);
-    }
+    if (notice.kind == WatchNotice::Kind::compacted) return notices.end(notice);
+    if (notice.kind == WatchNotice::Kind::failed) return notices.end(notice.error);
+    notices.push(notice);
   }
 
   client::LoopExecutor* loop;

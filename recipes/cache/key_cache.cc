@@ -31,7 +31,6 @@ class KeyCache::Core final : public machine::Driver<Core> {
     machine_.start(present());
     run();
   }
-  using Driver::stop;
   // Any thread may call this. Returns the number that State::synced will reach.
   std::uint64_t begin_sync() {
     const std::uint64_t number = ++syncs_;
@@ -44,6 +43,7 @@ class KeyCache::Core final : public machine::Driver<Core> {
   // Calls `done` as soon as `outcome` returns a result for the state.
   template <class Outcome>
   void async_wait(AsyncOptions options, Handler<KeyView> done, Outcome outcome) {
+    if (!executor().runs_here()) return done(forked_child_error());
     machine::ChangeWait wait{.stop = std::move(options.stop), .deadline = options.deadline};
     // The Core owns the wait, so the wait can safely capture a raw `this`.
     wait.attempt = [this, outcome = std::move(outcome), done] {
@@ -134,11 +134,7 @@ KeyCache& KeyCache::operator=(KeyCache&& other) noexcept {
 }
 
 KeyCache::~KeyCache() {
-  if (!core_) return;
-  // The task gets the last reference, because a watch must be closed on the executor's thread.
-  Executor& executor = core_->executor();
-  const std::shared_ptr<void> memory = executor.keep_in_memory();
-  executor.post([core = std::move(core_)] { core->stop(); });
+  Core::stop_later(std::move(core_));
 }
 
 std::optional<KeyValue> KeyCache::get(std::string_view key) const {
@@ -174,7 +170,6 @@ Result<KeyView> KeyCache::next(const KeyView& seen, const std::stop_token& stop,
 }
 
 void KeyCache::async_next(KeyView seen, AsyncOptions options, Handler<KeyView> done) const {
-  if (!core_->executor().runs_here()) return done(forked_child_error());
   core_->async_wait(std::move(options), std::move(done),
                     [core = core_.get(), seen = std::move(seen)](const cache::State& state) {
                       return core->is_news(state, seen) ? std::optional(Result(state.view))
@@ -196,7 +191,6 @@ Result<KeyView> KeyCache::sync(const std::stop_token& stop, std::optional<Instan
 }
 
 void KeyCache::async_sync(AsyncOptions options, Handler<KeyView> done) const {
-  if (!core_->executor().runs_here()) return done(forked_child_error());
   core_->async_wait(std::move(options), std::move(done),
                     std::bind_back(&cache::State::sync_result, core_->begin_sync()));
 }

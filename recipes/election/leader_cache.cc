@@ -19,7 +19,6 @@ class LeaderCache::Core final : public machine::Driver<Core> {
     machine_.start(present());
     run();
   }
-  using Driver::stop;
 
   LeaderView view() const {
     const std::lock_guard lock(mutex_);
@@ -87,11 +86,7 @@ LeaderCache& LeaderCache::operator=(LeaderCache&& other) noexcept {
 }
 
 LeaderCache::~LeaderCache() {
-  if (!core_) return;
-  // Move the last reference into the task, so that the watches are closed on the executor's thread.
-  Executor& executor = core_->executor();
-  const std::shared_ptr<void> memory = executor.keep_in_memory();
-  executor.post([core = std::move(core_)] { core->stop(); });
+  Core::stop_later(std::move(core_));
 }
 
 LeaderView LeaderCache::view() const {

@@ -22,7 +22,6 @@ class AsyncFollower::Host final : public Driver<Host> {
     const std::lock_guard lock(mutex_);
     on_update_ = nullptr;
   }
-  using Driver::stop;
 
  private:
   friend Driver;
@@ -53,9 +52,7 @@ AsyncFollower::AsyncFollower(Store& store, FollowOptions options,
 
 AsyncFollower::~AsyncFollower() {
   host_->mute();
-  // Move the last reference into the task, because a watch must be closed on the executor's thread.
-  Executor& executor = host_->executor();
-  executor.post([host = std::move(host_)] { host->stop(); });
+  Host::stop_later(std::move(host_));
 }
 
 void AsyncFollower::start() {

@@ -88,6 +88,15 @@ class Driver : public std::enable_shared_from_this<Host> {
     waits_->add(std::move(wait));
   }
 
+  // Any thread may call this to drop its reference to `host`, which may be null. The task gets that
+  // reference, because watches must be closed on the executor's thread.
+  static void stop_later(std::shared_ptr<Host> host) {
+    if (!host) return;
+    Executor& executor = host->executor();
+    const std::shared_ptr<void> memory = executor.keep_in_memory();
+    executor.post([host = std::move(host)] { host->stop(); });
+  }
+
  protected:
   explicit Driver(Store& store) : memory_(store.executor().keep_in_memory()), store_(store) {}
   ~Driver() = default;

@@ -63,7 +63,7 @@ std::string skipped_text(const SkippedStart& start) {
   };
   return "has two schedules: " + flag(start.every_ms) + " on " + printable(start.info.host) +
          " did not run because of a run with " + flag(start.run_every_ms) +
-         "; give each job its own name, or all machines the same --every";
+         "; give each job its own name, or all hosts the same --every";
 }
 
 std::string name_of(JobRun::State state) {

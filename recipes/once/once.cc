@@ -16,6 +16,7 @@
 #include "conclave/session/store_calls.h"
 #include "conclave/session/wall_clock.h"
 #include "conclave/session/write_order.h"
+#include "conclave/store/reads.h"
 
 namespace conclave {
 namespace {
@@ -100,8 +101,8 @@ bool is_other_job(Store& store, const Keys& keys, const JobRun& run, const once:
                                                     .failure = {Get{.key = key}}},
                                                    kFinishTry);
   if (!answer || answer->succeeded) return false;
-  const auto& first = std::get<GetResult>(answer->results.at(0)).kvs;
-  return !first.empty() && first.front().value != digest;
+  const KeyValue& first = key_at(*answer, 0);
+  return first.version != 0 && first.value != digest;
 }
 
 // The answer to a machine that begins no run. Records that it has asked, if the store takes that:
@@ -281,7 +282,7 @@ Result<TickAnswer> Once::begin(const AcquireOptions& wait) {
         std::clamp<Duration>((executor.now() - began) / 8, kPause, kLongestPause);
     if (is_over && executor.now() + pause >= std::max(*wait.deadline, began) + kLastAsk) {
       return Error{Errc::would_block,
-                   "the wait timed out before the machine that holds the job " + name_ +
+                   "the wait timed out before the host that holds the job " + name_ +
                        " showed that it is alive, so the job may not get done; wait longer"};
     }
     sleep_for(pause, wait.stop);
@@ -306,7 +307,7 @@ Result<TickAnswer> Once::ask(Call& call, const AcquireOptions& wait, bool is_ove
     const Result<bool> is_alive = is_holder_alive(call, *newest, wait.stop);
     if (!is_alive) return is_alive.error();
     if (!*is_alive && !waits) {
-      return Error{Errc::would_block, "the machine that holds the job " + name_ + " may be dead"};
+      return Error{Errc::would_block, "the host that holds the job " + name_ + " may be dead"};
     }
   }
   if (state != TickState::due && !(waits && runs_elsewhere)) {
@@ -434,8 +435,7 @@ Result<JobList> Once::list(Store& store, const std::string& name) {
     if (Result<void> good = session::check_part("name", name); !good) return good.error();
     prefix = Keys(name).root;
   }
-  const Result<GetResult> read =
-      session::read(store, {.key = prefix, .range_end = prefix_end(prefix)});
+  const Result<GetResult> read = session::read(store, read_prefix(prefix));
   if (!read) return read.error();
   return once::job_list(*read, session::wall_clock_ms());
 }

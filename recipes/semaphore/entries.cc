@@ -16,8 +16,7 @@ constexpr const char* kFailedState = "failed";
 
 std::optional<Share> share_of(const Fields& fields, std::string_view name) {
   const Result<Share> share = Share::parse(name, fields.text(name));
-  if (!share) return std::nullopt;
-  return *share;
+  return share ? std::optional(*share) : std::nullopt;
 }
 
 // Finds one number without decoding the other fields, which matters with thousands of holders.

@@ -13,6 +13,7 @@
 #include "conclave/session/turn/key_break.h"
 #include "conclave/session/turn/turn.h"
 #include "conclave/session/wall_clock.h"
+#include "conclave/session/write_order.h"
 #include "conclave/store/reads.h"
 
 // The changes that operators make to a semaphore.
@@ -227,8 +228,7 @@ Result<void> Semaphore::release_holder(Store& store, const std::string& name, co
   const Keys keys(name);
   const Result<void> counted = semaphore::count_failures(store, name);
   if (!counted && !machine::is_store_full(counted.error())) return counted;
-  const Result<GetResult> holders =
-      read(store, {.key = keys.holders, .range_end = prefix_end(keys.holders)});
+  const Result<GetResult> holders = read(store, read_prefix(keys.holders));
   if (!holders) return holders.error();
   for (const KeyValue& kv : holders->kvs) {
     const std::optional<Holder> holder = Holder::decode(keys, kv);
@@ -275,12 +275,8 @@ Result<void> Semaphore::remove(Store& store, const std::string& name) {
     return Error{Errc::refused, name + " has the unfinished run " + id + ": forget it first"};
   }
   const Keys keys(name);
-  Txn txn;
-  txn.compares.push_back({.key = keys.root,
-                          .range_end = prefix_end(keys.root),
-                          .target = Compare::Target::mod_revision,
-                          .relation = Compare::Relation::less,
-                          .number = state->revision + 1});
+  Txn txn{.compares = {session::unchanged_since(keys.root, state->revision)}};
+  txn.compares.front().range_end = prefix_end(keys.root);
   // Receipts and pins stay. Without them, a host would put back a permit that was taken from it.
   txn.success.emplace_back(Delete{.key = keys.limit, .range_end = prefix_end(keys.runs)});
   return commit_unless_changed(store, name, std::move(txn));
