@@ -157,7 +157,7 @@ void ClientMonitor::failed(std::string_view method, const std::string& request,
         needed_permissions(method.substr(method.rfind('/') + 1),
                            request_in_namespace(key_namespace_, method, request).value_or(request));
     if (!permissions.empty())
-      message += "; the user needs the right to " + joined(permissions, ", and to ");
+      message += "; the user needs permission to " + joined(permissions, ", and to ");
   }
   if (refusals_.size() >= kCountedRefusalsMax && !refusals_.contains(message)) return;
   if (++refusals_[message] != kRefusalsUntilEvent || ++refusal_events_ > kRefusalEventsMax) return;

@@ -181,7 +181,7 @@ Result<void> Variables::check_default_address_is_meant() const {
     return Error{Errc::invalid_argument,
                  other +
                      " is set, but Conclave reads CONCLAVE_ENDPOINTS; set that variable to "
-                     "the same addresses, or to 127.0.0.1:2379 for this machine's server"};
+                     "the same addresses, or to 127.0.0.1:2379 for this host's server"};
   }
   return {};
 }

@@ -36,7 +36,7 @@ Error no_reply_error(const Executor& executor, bool has_begun, bool is_write) {
   if (!is_blocked(executor)) return {code, "the cluster has not answered in time"};
   return {code,
           "the call has timed out, because a callback is blocking the client's loop thread, or "
-          "because this machine has stalled",
+          "because this host has stalled",
           ErrorReason::loop_blocked};
 }
 

@@ -109,7 +109,7 @@ LeaderView LeaderCacheMachine::view() const {
   const bool is_about_queue = queue.follower.problem().has_value();
   view.problem = (is_about_queue ? queue : state).follower.problem();
   if (view.problem && view.problem->reason == ErrorReason::missing_right) {
-    view.problem->message += "; the user needs the right to read " +
+    view.problem->message += "; the user needs permission to read " +
                              (is_about_queue ? "the prefix " + key_namespace_ + prefix
                                              : key_namespace_ + state_key(name_));
   }

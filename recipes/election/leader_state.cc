@@ -26,7 +26,7 @@ Result<void> outcome_of(const Result<TxnResult>& done, const Store& store, const
   Error error = done.error();
   if (error.reason == ErrorReason::missing_right) {
     const std::string key = std::string(store.key_namespace()) + state_key_of(guard.key());
-    error.message += "; the user needs the right to read and write the prefix " +
+    error.message += "; the user needs permission to read and write the prefix " +
                      key.substr(0, key.rfind('/') + 1);
   }
   return error;

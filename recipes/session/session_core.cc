@@ -75,7 +75,7 @@ std::optional<Error> SessionCore::why_lost() const {
   // Without a reason, the clock shows a loss that no task has noticed yet.
   if (!loss_ && is_blocked(executor())) {
     loss_ = {Errc::session_lost,
-             "a callback has blocked the thread that renews the session, or this machine has "
+             "a callback has blocked the thread that renews the session, or this host has "
              "stalled",
              ErrorReason::loop_blocked};
   }

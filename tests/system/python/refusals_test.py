@@ -47,7 +47,7 @@ class Refusals(PythonRig):
         self.revoke()
         self.start(PYTHON, "-c", "import conclave, os, time\nc = conclave.connect(user='app', password='secret')\n"
                    "c.election('db').view()\nwhile not os.path.exists('end'): time.sleep(0.1)")
-        self.until("the warning", lambda: "the user needs the right to read the prefix db/" in self.recent())
+        self.until("the warning", lambda: "the user needs permission to read the prefix db/" in self.recent())
         (self.folder / "end").touch()
 
     def test_a_right_is_named_with_its_namespace(self) -> None:

@@ -140,7 +140,7 @@ TEST_F(ClientMonitorTest, ReportsARefusalThatRepeatsOnceInFiveMinutes) {
   refuse(200);
   EXPECT_THAT(messages(EventKind::refused),
               testing::ElementsAre("the cluster keeps refusing a request: etcdserver: permission "
-                                   "denied; the user needs the right to read the key k"));
+                                   "denied; the user needs permission to read the key k"));
   refuse(100);
   EXPECT_EQ(messages(EventKind::refused).size(), 2U);
 }
