@@ -73,7 +73,6 @@ demo: $(BUILD)/build.ninja
 	@scripts/setup.sh demo
 	@ninja -C $(BUILD) -j $(JOBS) conclaved conclave master_slave os_upgrade api_gateway batch_of_tasks
 	@$(BUILD)/bin/master_slave
-	@$(BUILD)/bin/master_slave --redis build/peers/usr/bin
 	@$(BUILD)/bin/os_upgrade --nginx build/peers/usr/sbin/nginx
 	@$(BUILD)/bin/api_gateway --nginx build/peers/usr/sbin/nginx
 	@$(BUILD)/bin/batch_of_tasks

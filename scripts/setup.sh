@@ -5,7 +5,7 @@
 # unpacked under build/peers, not installed.
 #
 #   scripts/setup.sh build    packages for the build and `make tour`
-#   scripts/setup.sh demo     also nginx and Redis
+#   scripts/setup.sh demo     also nginx
 #   scripts/setup.sh quick    packages for the build and `make test`
 #   scripts/setup.sh test     also those for `make test-all`, and the system's etcd
 #   scripts/setup.sh chaos    what the tests need, and Envoy
@@ -46,7 +46,7 @@ case "$what" in
     peers=()
     ;;
   demo)
-    peers=(nginx:sbin/nginx "${redis[@]}")
+    peers=(nginx:sbin/nginx)
     ;;
   test | chaos)
     peers+=(nginx:sbin/nginx haproxy:sbin/haproxy socat:bin/socat prometheus:bin/prometheus "${redis[@]}")

@@ -5,8 +5,6 @@ conclave_room(master_slave
 
 conclave_program(master_slave
   SOURCES main.cc director.cc master.cc resource.cc slave.cc
-          redis_director.cc redis_writer.cc
   LINKS conclave_master_slave conclave_play conclave_election conclave_session conclave_client
         conclave_base)
-target_compile_definitions(master_slave PRIVATE CONCLAVE_REDIS_HOOKS="${PROJECT_SOURCE_DIR}/hooks/redis")
 conclave_optimize_barely(conclave_master_slave master_slave)

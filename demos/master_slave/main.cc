@@ -1,5 +1,4 @@
 #include <iostream>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -9,7 +8,7 @@
 namespace {
 
 constexpr char kUsage[] =
-    "usage: master_slave [--server PATH] [--redis DIR]\n"
+    "usage: master_slave [--server PATH]\n"
     "\n"
     "Starts a store, three masters, five slaves and a resource on this machine, kills\n"
     "the leading master, pauses the next, and shows who leads and whose writes count.\n"
@@ -17,9 +16,6 @@ constexpr char kUsage[] =
     "\n"
     "  --server PATH  the store: conclaved or etcd (default: conclaved beside this\n"
     "                 program)\n"
-    "  --redis DIR    play the second act instead: `conclave elect` runs three Redis\n"
-    "                 servers; DIR has redis-server and redis-cli, or it is skipped\n"
-    "                 (about 40 seconds)\n"
     "\n"
     "Exit status: 0 all went well; 1 a step did not come about, or two masters both\n"
     "got a write through, or standard output cannot be written; 2 usage.\n";
@@ -30,28 +26,13 @@ int main(int argc, char** argv) {
   const std::vector<std::string> words(argv + 1, argv + argc);
   const std::string verb = words.empty() ? "" : words[0];
   if (!play::output_is_open()) return 1;
-  std::string server = play::own_directory() + "/conclaved";
-  std::optional<std::string> redis;
-  std::size_t used = 0;
-  for (; used + 1 < words.size(); used += 2) {
-    if (words[used] == "--server") {
-      server = words[used + 1];
-    } else if (words[used] == "--redis") {
-      redis = words[used + 1];
-    } else {
-      break;
-    }
-  }
-  if (used == words.size()) {
-    return redis ? master_slave::run_redis_director(server, *redis)
-                 : master_slave::run_director(server);
-  }
+  if (words.empty()) return master_slave::run_director(play::own_directory() + "/conclaved");
+  if (verb == "--server" && words.size() == 2) return master_slave::run_director(words[1]);
   // Roles in which the director starts this program.
   if (verb == "master" && words.size() == 4) {
     return master_slave::run_master(words[1], words[2], words[3]);
   }
   if (verb == "slave" && words.size() == 2) return master_slave::run_slave(words[1]);
   if (verb == "resource" && words.size() == 1) return master_slave::run_resource();
-  if (verb == "relay" && words.size() == 2) return master_slave::run_relay(words[1]);
   return play::print_usage(kUsage, verb);
 }

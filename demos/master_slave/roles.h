@@ -28,10 +28,4 @@ int run_resource();
 // Plays the whole story with processes of its own, with `server` as the store, and judges it.
 int run_director(const std::string& server);
 
-// Passes connections on to the address `target`. Runs until it is killed.
-int run_relay(const std::string& target);
-
-// Plays the second act, with the redis-server and redis-cli in the directory `programs`.
-int run_redis_director(const std::string& server, const std::string& programs);
-
 }  // namespace master_slave

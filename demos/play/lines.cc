@@ -5,7 +5,6 @@
 #include <cerrno>
 #include <charconv>
 #include <optional>
-#include <thread>
 #include <vector>
 
 #include <arpa/inet.h>
@@ -79,22 +78,6 @@ std::optional<std::string> receive_line(int fd, Instant deadline) {
   return line;
 }
 
-// Until one of the sockets is closed.
-void copy_both_ways(const conclave::UniqueFd& one, const conclave::UniqueFd& other) {
-  std::array<pollfd, 2> ends{{{one.get(), POLLIN, 0}, {other.get(), POLLIN, 0}}};
-  std::array<char, 4096> chunk;
-  for (;;) {
-    if (::poll(ends.data(), ends.size(), -1) < 0) continue;
-    for (std::size_t from = 0; from < ends.size(); ++from) {
-      if (ends[from].revents == 0) continue;
-      const ssize_t size = ::read(ends[from].fd, chunk.data(), chunk.size());
-      if (size <= 0) return;
-      const auto bytes = static_cast<std::size_t>(size);
-      if (::send(ends[1 - from].fd, chunk.data(), bytes, MSG_NOSIGNAL) != size) return;
-    }
-  }
-}
-
 }  // namespace
 
 bool LineBuffer::fill(int fd) {
@@ -159,19 +142,6 @@ void LineServer::serve(const Handler& handler, const std::stop_token& stop) {
       conclave::UniqueFd accepted(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
       if (accepted) connections.push_back({std::move(accepted), {}});
     }
-  }
-}
-
-void LineServer::relay_to(const std::string& target) const {
-  for (;;) {
-    pollfd waiting{listener_.get(), POLLIN, 0};
-    ::poll(&waiting, 1, -1);
-    conclave::UniqueFd accepted(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
-    if (!accepted) continue;
-    const int on = 1;
-    ::setsockopt(accepted.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-    conclave::UniqueFd onward = connected_to(target);
-    if (onward) std::thread(copy_both_ways, std::move(accepted), std::move(onward)).detach();
   }
 }
 

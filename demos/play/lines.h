@@ -55,8 +55,6 @@ class LineServer {
 
   // Blocks until `stop` is requested. Questions of all connections come one at a time.
   void serve(const Handler& handler, const std::stop_token& stop);
-  // Instead of serve(): passes the bytes of each connection on to `target`, and its answers back.
-  [[noreturn]] void relay_to(const std::string& target) const;
 
  private:
   LineServer(conclave::UniqueFd listener, std::string address)

@@ -10,13 +10,6 @@ set_tests_properties(os_upgrade_demo PROPERTIES LABELS processes TIMEOUT 900)
 add_test(NAME os_upgrade_etcd COMMAND $<TARGET_FILE:os_upgrade> --nginx ${nginx} --server ${CONCLAVE_PEERS_DIR}/etcd)
 set_tests_properties(os_upgrade_etcd PROPERTIES LABELS long TIMEOUT 900)
 
-add_test(NAME master_slave_redis COMMAND $<TARGET_FILE:master_slave> --redis ${CONCLAVE_PEERS_DIR})
-set_tests_properties(master_slave_redis PROPERTIES
-  LABELS processes TIMEOUT 900 SKIP_REGULAR_EXPRESSION "The act with Redis is skipped")
-add_test(NAME master_slave_without_redis COMMAND master_slave --redis ${CMAKE_CURRENT_SOURCE_DIR})
-set_tests_properties(master_slave_without_redis PROPERTIES
-  LABELS processes PASS_REGULAR_EXPRESSION "^The act with Redis is skipped: there is no .*redis-server")
-
 # A host that ignores the limits must not pass.
 add_test(NAME os_upgrade_rogue
   COMMAND sh -c "\"$0\" --rogue; test $? = 1 && echo refused" $<TARGET_FILE:os_upgrade>)
