@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the packages that Conclave needs and the machine lacks, and names them first. Without apt it installs nothing.
 # GCC, CMake and Python must be there already; see scripts/toolchain.sh.
-# It starts no service: etcd, which tests and benchmarks compare with, and the demos' nginx and Redis are
+# It starts no service: etcd, which tests and benchmarks compare with, and nginx and Redis are
 # unpacked under build/peers, not installed.
 #
 #   scripts/setup.sh build    packages for the build and `make tour`

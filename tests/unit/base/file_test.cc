@@ -85,6 +85,23 @@ TEST_F(FileTest, ASuccessorsErrorIsTheSameEachTime) {
             "cannot write " + old.string() + ": No such file or directory");
 }
 
+TEST_F(FileTest, ADurableReplacementHasItsModeAndFollowsNoLeftoverLink) {
+  std::ofstream(file("other")) << "kept";
+  fs::create_symlink(file("other"), file("old.new"));
+  const mode_t before = ::umask(077);
+  EXPECT_TRUE(replace_durably(file("old"), "x", 0644));
+  ::umask(before);
+  EXPECT_EQ(read_file(file("old")).value(), "x");
+  EXPECT_EQ(stat_of(file("old")).st_mode & 07777, 0644U);
+  EXPECT_EQ(read_file(file("other")).value(), "kept");
+}
+
+TEST_F(FileTest, AFailedReplacementLeavesNoFile) {
+  fs::create_directories(file("old/inner"));
+  EXPECT_FALSE(replace_durably(file("old"), "x", 0600));
+  EXPECT_FALSE(fs::exists(file("old.new")));
+}
+
 TEST_F(FileTest, TheUmaskDecidesAboutTheFirstOne) {
   const mode_t before = ::umask(027);
   EXPECT_TRUE(write_successor(file("new"), file("old"), "x"));

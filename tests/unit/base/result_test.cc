@@ -150,5 +150,11 @@ TEST(Printing, ErrorsAndEnumsWorkWithFormatAndStreams) {
   EXPECT_EQ(std::format("{}", RetryAdvice{}), "7");
 }
 
+TEST(Printing, AnEnumeratorIsFoundByItsName) {
+  EXPECT_EQ(enumerator_named<ErrorReason>("none"), ErrorReason::none);
+  EXPECT_EQ(enumerator_named<ErrorReason>("session_closed"), ErrorReason::session_closed);
+  for (const char* name : {"", "unnamed", "None"}) EXPECT_FALSE(enumerator_named<ErrorReason>(name));
+}
+
 }  // namespace
 }  // namespace conclave

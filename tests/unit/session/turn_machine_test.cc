@@ -10,6 +10,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/session/turn/turn.h"
+
 namespace conclave::session {
 namespace {
 
