@@ -16,7 +16,6 @@
 #include "conclave/base/text/saved_text.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/client/client_impl.h"
-#include "conclave/client/convert.h"
 #include "conclave/client/endpoint.h"
 #include "conclave/client/grpc/process_settings.h"
 #include "conclave/client/grpc/tls_files.h"

@@ -46,7 +46,8 @@ void Renewer::renew(LeaseId id, Instant deadline, Done done) {
   request.lease = id;
   request.sent_at = now;
   request.done = std::move(done);
-  request.deadline_timer.set(*executor_, deadline, [this, request_id] { deadline_passed(request_id); });
+  request.deadline_timer.set(*executor_, deadline,
+                             [this, request_id] { deadline_passed(request_id); });
   // Leave a silent server early enough to ask the others before the deadline.
   request.patience = std::max(std::min(silence_limit_, (deadline - now) / 8), kTimeoutMin);
   // Wait longer on a slow cluster, but not so long that the lease expires if a member freezes.

@@ -292,7 +292,8 @@ auto async_commit_and_release(GuardedTxn txn, AsyncOptions options, auto&& token
       std::forward<decltype(token)>(token));
 }
 auto async_commit_and_release(GuardedTxn txn, auto&& token) {
-  return conclave::async_commit_and_release(std::move(txn), {}, std::forward<decltype(token)>(token));
+  return conclave::async_commit_and_release(std::move(txn), {},
+                                            std::forward<decltype(token)>(token));
 }
 
 template <class ClientType>
@@ -347,8 +348,7 @@ auto async_acquire_shared(auto& mutex, auto&& token) {
   return conclave::async_acquire_shared(mutex, {}, std::forward<decltype(token)>(token));
 }
 
-auto async_campaign(auto& election, std::string value, AsyncOptions options,
-                    auto&& token) {
+auto async_campaign(auto& election, std::string value, AsyncOptions options, auto&& token) {
   return asio_detail::initiate<decltype(election.campaign(std::string()))>(
       std::move(options),
       [&election, value = std::move(value)](auto own, auto done) {
@@ -357,7 +357,8 @@ auto async_campaign(auto& election, std::string value, AsyncOptions options,
       std::forward<decltype(token)>(token));
 }
 auto async_campaign(auto& election, std::string value, auto&& token) {
-  return conclave::async_campaign(election, std::move(value), {}, std::forward<decltype(token)>(token));
+  return conclave::async_campaign(election, std::move(value), {},
+                                  std::forward<decltype(token)>(token));
 }
 
 // Waits until an election's Observer reports the next change.
@@ -372,8 +373,8 @@ auto async_next_leader(auto& observer, auto&& token) {
 }
 
 // Waits until a Directory has a newer view than `seen`.
-auto async_next_view(const auto& directory, decltype(directory.view()) seen,
-                     AsyncOptions options, auto&& token) {
+auto async_next_view(const auto& directory, decltype(directory.view()) seen, AsyncOptions options,
+                     auto&& token) {
   return asio_detail::initiate<decltype(directory.next(seen))>(
       std::move(options),
       [&directory, seen = std::move(seen)](auto own, auto done) {
@@ -381,9 +382,9 @@ auto async_next_view(const auto& directory, decltype(directory.view()) seen,
       },
       std::forward<decltype(token)>(token));
 }
-auto async_next_view(const auto& directory, decltype(directory.view()) seen,
-                     auto&& token) {
-  return conclave::async_next_view(directory, std::move(seen), {}, std::forward<decltype(token)>(token));
+auto async_next_view(const auto& directory, decltype(directory.view()) seen, auto&& token) {
+  return conclave::async_next_view(directory, std::move(seen), {},
+                                   std::forward<decltype(token)>(token));
 }
 
 // Waits until an instance is registered, like Registration::wait().

@@ -262,7 +262,8 @@ Result<void> check_replaceable(const fs::path& old) {
   const int file = ::open(trial.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (file < 0) {
     const int error = errno;
-    return errno_error(formatted("cannot write {}: {}", old.string(), folder_of(old).string()), error);
+    return errno_error(formatted("cannot write {}: {}", old.string(), folder_of(old).string()),
+                       error);
   }
   ::close(file);
   ::unlink(trial.c_str());

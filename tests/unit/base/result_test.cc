@@ -153,7 +153,9 @@ TEST(Printing, ErrorsAndEnumsWorkWithFormatAndStreams) {
 TEST(Printing, AnEnumeratorIsFoundByItsName) {
   EXPECT_EQ(enumerator_named<ErrorReason>("none"), ErrorReason::none);
   EXPECT_EQ(enumerator_named<ErrorReason>("session_closed"), ErrorReason::session_closed);
-  for (const char* name : {"", "unnamed", "None"}) EXPECT_FALSE(enumerator_named<ErrorReason>(name));
+  for (const char* name : {"", "unnamed", "None"}) {
+    EXPECT_FALSE(enumerator_named<ErrorReason>(name));
+  }
 }
 
 }  // namespace
