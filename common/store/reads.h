@@ -9,8 +9,9 @@
 
 namespace conclave {
 
+// The store rejects an empty key, so the range of all keys starts at "\0".
 inline Get read_prefix(const std::string& prefix) {
-  return {.key = prefix, .range_end = prefix_end(prefix)};
+  return {.key = prefix.empty() ? std::string(1, '\0') : prefix, .range_end = prefix_end(prefix)};
 }
 
 inline Get count_prefix(const std::string& prefix) {

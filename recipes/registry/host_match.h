@@ -14,10 +14,6 @@ namespace conclave::registry {
 std::string canonical_host(std::string host);
 // Validates and normalizes a host that a user has given. Returns invalid_argument if it is invalid.
 Result<std::string> checked_host(const std::string& host);
-// Whether `host`, a result of canonical_host(), is a loopback address or "localhost".
-inline bool is_loopback_host(std::string_view host) {
-  return is_loopback(std::string(host));
-}
 // Returns true if the address contains "%". Release 0.1 accepted these invalid addresses. They must
 // not be sent to a gateway or a DNS resolver, which might then reject the whole list of addresses.
 inline bool has_impossible_host(std::string_view address) {

@@ -14,7 +14,7 @@ bool is_own_host(const std::string& host) {
     return canonical_host(own.address.ip()) == host;
   };
   const Result<std::vector<InterfaceAddress>> interfaces = interface_addresses();
-  return is_loopback_host(host) || (interfaces && std::ranges::any_of(*interfaces, has_it));
+  return is_loopback(host) || (interfaces && std::ranges::any_of(*interfaces, has_it));
 }
 
 Origin own_origin(const Instance& instance) {

@@ -31,7 +31,7 @@ constexpr std::int64_t kKeysPerRead = 1000;
 constexpr Duration kStatusInterval = std::chrono::milliseconds(500);
 // Roughly the maximum number of keys-only reads. Each is slow, as etcd scans the remaining range.
 constexpr std::int64_t kWideReads = 16;
-constexpr std::int64_t kFewestNames = 2000;
+constexpr std::int64_t kNamesMin = 2000;
 
 // Passes all keys below `prefix` to `visit`, in order and up to `page_size` at a time. Blocks, and
 // stops at the first error. Each page is a separate read, so concurrently added keys may be missed.
@@ -53,7 +53,7 @@ Result<void> for_each_page(Store& store, const std::string& prefix, std::int64_t
     }
     return {};
   };
-  Get names{.range_end = prefix_end(prefix), .limit = kFewestNames, .keys_only = true};
+  Get names{.range_end = prefix_end(prefix), .limit = kNamesMin, .keys_only = true};
   for (;;) {
     names.key = page.key;
     const Result<GetResult> read = session::read(store, names);

@@ -73,7 +73,7 @@ bool NameFinder::has_own_host_name(const std::string& host) const {
 
 bool NameFinder::is_local(const std::string& host) const {
   return has_host(facts_.machine.hosts, host) || has_host(facts_.bridges, host) ||
-         has_host(facts_.containers, host) || registry::is_loopback_host(host);
+         has_host(facts_.containers, host) || is_loopback(host);
 }
 
 void NameFinder::add_shared_name(const std::string& host) {

@@ -334,7 +334,7 @@ TEST_F(MirrorCaseOfHalfAWrite, AmongManyOthersLeavesTheRestToTheMirror) {
 
 TEST_F(MirrorCase, ManyKeysOfOthersAreToldFromOwnOnesAfterACompaction) {
   const auto lists = [this] {
-    return target_.store().get(mirror::range_of(mirror::foreign_lists_prefix())).value().kvs;
+    return target_.store().get(read_prefix(mirror::foreign_lists_prefix())).value().kvs;
   };
   put_abc();
   ASSERT_TRUE(rig_.run_once());

@@ -87,11 +87,6 @@ Error interrupted() {
   return {Errc::cancelled, "interrupted"};
 }
 
-Get range_of(const std::string& prefix) {
-  // The store rejects an empty key, so the range of all keys starts at "\0".
-  return {.key = prefix.empty() ? std::string(1, '\0') : prefix, .range_end = prefix_end(prefix)};
-}
-
 void Cluster::answered() {
   if (!std::exchange(reported_problem_, {}).empty()) process_.warn(name_ + " is back");
 }
@@ -178,7 +173,7 @@ Result<Snapshot> read_source(Cluster& source, const std::string& prefix, std::in
                              const SourceKeys& known, const Progress& progress) {
   SourceKeys earlier;
   for (;;) {
-    Get range = range_of(prefix);
+    Get range = read_prefix(prefix);
     range.revision = revision;
     SourceKeys keys;
     const Result<void> read =

@@ -8,6 +8,7 @@
 
 #include "conclave/mirror/keys.h"
 #include "conclave/mirror/ports.h"
+#include "conclave/store/reads.h"
 
 namespace conclave::mirror {
 
@@ -23,7 +24,6 @@ struct Options {
 };
 
 Error interrupted();
-Get range_of(const std::string& prefix);
 
 // Sends requests to one of a mirror's two clusters, and retries them while the cluster is
 // unreachable or full. Large requests get a longer timeout if the link turns out to be slow.
@@ -71,7 +71,7 @@ class Cluster {
     return call(size, [&](Duration timeout) { return link_.txn(txn, timeout); });
   }
   // Returns the cheapest read that the user is permitted to make.
-  Get probe() const { return {.key = range_of(prefix_).key, .count_only = true}; }
+  Get probe() const { return {.key = read_prefix(prefix_).key, .count_only = true}; }
 
  private:
   void answered();

@@ -67,7 +67,7 @@ class ClusterTarget final : public MirrorTarget {
   Result<CopiedKeys> list(const Progress& progress) override {
     listed_at_ = stored_at_;
     CopiedKeys copy;
-    Get range = range_of(options_.dest_prefix);
+    Get range = read_prefix(options_.dest_prefix);
     const Result<void> read = read_pages(target_, range, false, progress, [&](const KeyValue& kv) {
       if (!is_copied(kv.key)) return;
       Author author = kv.mod_revision > found_at_ ? Author::other : Author::unknown;
@@ -302,7 +302,7 @@ class ClusterTarget final : public MirrorTarget {
   Result<std::int64_t> count_keys() {
     Txn counts;
     for (const std::string& prefix : {options_.dest_prefix, std::string(roots::kMirrors)}) {
-      Get range = range_of(prefix);
+      Get range = read_prefix(prefix);
       range.count_only = true;
       counts.success.emplace_back(std::move(range));
       if (!roots::kMirrors.starts_with(options_.dest_prefix)) break;

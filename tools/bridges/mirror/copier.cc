@@ -221,7 +221,7 @@ Result<void> Copier::follow() {
 
 // Waits up to `timeout` for an event, and returns the pending events, in whole revisions.
 Result<std::vector<Event>> Copier::receive_events(Duration timeout) {
-  const Get range = range_of(options_.prefix);
+  const Get range = read_prefix(options_.prefix);
   const Watch watch{.key = range.key,
                     .range_end = range.range_end,
                     .start_revision = source_keys_.revision() + 1,

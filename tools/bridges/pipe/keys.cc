@@ -19,6 +19,7 @@
 #include "conclave/machine/wait_list.h"
 #include "conclave/registry/entries.h"
 #include "conclave/session/turn/claim_machine.h"
+#include "conclave/store/reads.h"
 
 namespace conclave::pipe_bridge {
 namespace {
@@ -46,10 +47,6 @@ void send_txn(Calls& calls, const While& hold, Txn txn, Handler<TxnResult> done)
   for (Compare& compare : txn.compares) guarded->when(std::move(compare));
   for (Op& operation : txn.success) guarded->then(std::move(operation));
   guarded->async_commit({.deadline = calls.request_deadline()}, std::move(done));
-}
-
-Get get_of_prefix(const std::string& prefix) {
-  return {.key = prefix.empty() ? std::string(1, '\0') : prefix, .range_end = prefix_end(prefix)};
 }
 
 // Adds the condition that an element of the list `conditions` describes.
@@ -153,7 +150,7 @@ Result<void> access_key(Calls& calls, Holds& holds, const While& hold, const Cal
 
 Result<void> read_keys(Calls& calls, const While& hold, const Call& call, Request& request) {
   const std::string key = request.needed_bytes("key");
-  const Get get = request.flag("prefix") ? get_of_prefix(key) : Get{.key = key};
+  const Get get = request.flag("prefix") ? read_prefix(key) : Get{.key = key};
   if (Result<void> good = request.check(); !good) return good;
   send_txn(calls, hold, {.success = {get}}, [&calls, call](Result<TxnResult> done) {
     if (!done) return calls.answer(call, done.error());
@@ -217,7 +214,7 @@ Result<void> commit_keys(Calls& calls, Holds& holds, const While& hold, const Ca
 }
 
 Result<void> await_key_change(Calls& calls, const Call& call, Request& request) {
-  const Get range = get_of_prefix(request.needed_bytes("prefix"));
+  const Get range = read_prefix(request.needed_bytes("prefix"));
   const std::int64_t seen = request.needed_number("revision");
   const std::optional<Duration> timeout = request.duration("timeout_ms");
   if (Result<void> good = request.check(); !good) return good;

@@ -250,13 +250,13 @@ bool has_signalled_unit(pid_t sender, pid_t process) {
 }
 
 std::string names_of(const std::vector<pid_t>& processes) {
-  constexpr std::size_t kMost = 10;
+  constexpr std::size_t kNamesMax = 10;
   std::string names;
   std::size_t named = 0;
   for (const pid_t pid : processes) {
     std::string name = first_line(pid, "comm");
     if (name.empty()) continue;
-    if (++named > kMost) return names + ", …";
+    if (++named > kNamesMax) return names + ", …";
     std::ranges::replace_if(
         name, [](unsigned char letter) { return letter < 0x20 || letter == 0x7f; }, '?');
     names += formatted("{}{} ({})", named == 1 ? "" : ", ", pid, name);

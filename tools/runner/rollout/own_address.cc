@@ -70,8 +70,8 @@ std::vector<std::string> own_addresses() {
     for (const InterfaceAddress& own : *interfaces) {
       if (own.is_on_loopback != on_loopback) continue;
       const std::string host = own.address.ip();
-      const bool is_local = registry::is_loopback_host(host) || host.starts_with("169.254.") ||
-                            host.starts_with("fe80:");
+      const bool is_local =
+          is_loopback(host) || host.starts_with("169.254.") || host.starts_with("fe80:");
       if (!host.empty() && !is_local) addresses.push_back(registry::canonical_host(host));
     }
   }
@@ -117,7 +117,7 @@ std::vector<std::string> own_containers() {
     if (fingerprints[network].empty()) fingerprints[network] = network_fingerprint(pid);
   }
   for (const auto& [network, fingerprint] : fingerprints) names.push_back(fingerprint);
-  std::erase_if(names, registry::is_loopback_host);
+  std::erase_if(names, is_loopback);
   return names;
 }
 

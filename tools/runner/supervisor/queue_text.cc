@@ -43,9 +43,9 @@ std::string process_text(const HolderInfo& info) {
 }
 
 std::string name_text(const std::string& name) {
-  constexpr std::size_t kMost = 80;
-  if (name.size() <= kMost) return printable(name);
-  std::size_t end = kMost;
+  constexpr std::size_t kBytesMax = 80;
+  if (name.size() <= kBytesMax) return printable(name);
+  std::size_t end = kBytesMax;
   // Does not cut within a UTF-8 sequence.
   while (end > 0 && (static_cast<unsigned char>(name[end]) & 0xc0) == 0x80) --end;
   return printable(name.substr(0, end)) + "…";

@@ -602,7 +602,7 @@ Instance Agent::instance_of(const Service& service) const {
   instance.runs_at_announcer = std::ranges::any_of(service.checks, [this](const Check& check) {
     const auto& target = check.definition.target;
     const std::string host = target ? registry::canonical_host(target->host) : "";
-    return registry::is_loopback_host(host) || config_.own_hosts.contains(host);
+    return is_loopback(host) || config_.own_hosts.contains(host);
   });
   instance.metadata[marks::kId] = definition.id;
   if (!definition.tagged_addresses.empty()) {

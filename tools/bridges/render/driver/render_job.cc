@@ -34,6 +34,7 @@
 #include "conclave/render/progress.h"
 #include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/session/queue.h"
+#include "conclave/store/reads.h"
 
 namespace conclave::render {
 namespace {
@@ -261,8 +262,7 @@ class Source {
   }
 
   Result<void> read_keys(const std::stop_token& stop) {
-    const auto range = machine::FollowOptions::of_prefix(keys_.prefix);
-    auto found = client_.get({.key = range.key, .range_end = range.range_end}, {.stop = stop});
+    auto found = client_.get(read_prefix(keys_.prefix), {.stop = stop});
     if (!found) return found.error();
     keys_.collect(machine::Loaded{.kvs = std::move(found->kvs)});
     apply_changes();
