@@ -124,7 +124,7 @@ class Task(HeldLock, Checkpointed):
         await self.commit_and_release_async(changes or {})
 
     async def fail_async(self, reason: str) -> None:
-        """Uses the attempt. The task is tried again after a pause, or dead-lettered with `reason`."""
+        """Uses the attempt. The task is retried after a pause, or dead-lettered with `reason`."""
         self._outcome, self._reason = "failed", str(reason)
         await self.release_async()
 

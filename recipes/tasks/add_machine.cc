@@ -154,9 +154,7 @@ void AddMachine::plan_write(Instant now, const TxnResult& response) {
   for (std::size_t i = 0; i < batch_size_; ++i) {
     const NewTask& task = tasks_[first_ + i];
     const std::size_t at = kFirstTask + i * (options_.skip_done ? 4 : 2);
-    const auto has = [&response](std::size_t index) {
-      return key_at(response, index).version != 0;
-    };
+    const auto has = [&](std::size_t index) { return key_at(response, index).version != 0; };
     if (has(at) || added.contains(task.id)) {
       const std::string& queued = has(at) ? key_at(response, at + 1).value : *added.at(task.id);
       const bool is_same = queued == task.payload;

@@ -13,6 +13,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <ldns/ldns.h>
+#include <netdb.h>
 
 #include "conclave/base/os/host_lookups.h"
 
