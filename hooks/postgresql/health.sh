@@ -241,10 +241,13 @@ find_obstacles() {
   fi
 }
 
-# Passes the report lines for the timeline and for each warning to the command $@.
+# Passes the report lines with facts and warnings to the command $@.
 list_warnings() {
   local note kind text borrowed
-  if [[ -n ${own_timeline:-} ]] && ((${CONCLAVE_HOOK_PROTOCOL:-0} >= 3)); then "$@" "fact timeline $own_timeline"; fi
+  if ((${CONCLAVE_HOOK_PROTOCOL:-0} >= 3)); then
+    "$@" "position-unit bytes"
+    [[ -z ${own_timeline:-} ]] || "$@" "fact timeline $own_timeline"
+  fi
   if [[ -n ${idle_slots:-} ]]; then
     "$@" "warning unused replication slots keep WAL on this server: $idle_slots; drop them with pg_drop_replication_slot() [idle_slots]"
   fi

@@ -13,8 +13,10 @@ leader_conninfo() {
   parameter application_name PGAPPNAME
 }
 
+is_fresh_copy=
 start_streaming() {
   log_sizes=()
+  if [[ -e $data/backup_label ]]; then is_fresh_copy=yes; fi
   set_upstream "$(leader_conninfo)"
   stop_going_alone
   prepare_slot
@@ -87,7 +89,7 @@ await_streaming() {
     fi
     judge_replay
     [[ -z $problem || ($is_blocked == t && $caught_up != t) ]] || fail "$problem"
-    if [[ $caught_up == t ]]; then return; fi
+    if [[ $caught_up == t ]]; then break; fi
     read_clock
     if [[ $progress != "$last_progress" ]]; then
       if ((now != since)); then report progress && mark_log; fi
@@ -106,4 +108,6 @@ await_streaming() {
       read_clock && looked=$now
     fi
   done
+  # A commit that was waiting for a replica during the copy stays invisible here until the leader ends another transaction.
+  [[ -z $is_fresh_copy ]] || ask_leader 'SET synchronous_commit = local; SELECT pg_current_xact_id()' &> /dev/null || true
 }

@@ -145,6 +145,7 @@ examine() {
   problem="is loading its data"
   # While it loads, Redis answers only between two parts of its file.
   [[ ${ours[loading]} == 0 ]] || { report progress && return 1; }
+  if ((${CONCLAVE_HOOK_PROTOCOL:-0} >= 3)); then report position-unit bytes; fi
   report_refused_writes
   case ${CONCLAVE_ROLE:-none} in
     leader) examine_leader; return ;;

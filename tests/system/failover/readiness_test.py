@@ -146,6 +146,16 @@ class Readiness(WithCandidates):
                                        env={**leader.hook_environment(), "PGSSLCRL": "/a 'b' \\c \"d\" `e`"})
         self.assertEqual(said.splitlines(), ["f", "off ", f"off {second.sql('SHOW synchronous_standby_names')[0]}"])
 
+    def test_the_timeline_is_reported_to_a_conclave_that_knows_such_lines(self) -> None:
+        old, new = self.group(2)
+        self.hand_over(old, new)
+        self.follow(old, new)
+        for server, role in (new, "leader"), (old, "follower"):
+            self.assertNotIn("timeline", self.warnings(server, new))
+            server.environment["CONCLAVE_HOOK_PROTOCOL"] = "3"
+            self.assertIn("position-unit bytes\nfact timeline 2", self.warnings(server, new))
+            self.assertIn("fact timeline 2", self.lines(self.monitor(server), role, new))
+
     def test_a_kept_answer_hides_no_write(self) -> None:
         leader, replica = self.group(2, SYNCHRONOUS)
         for server, role in (leader, "leader"), (replica, "follower"):
