@@ -5,7 +5,7 @@
 # A comment could not do that, because ALTER SYSTEM drops all comments when it rewrites the file, but keeps the spelling of names.
 ALONE_LINE="SYNCHRONOUS_standby_NAMES = ''"
 
-# The note `alone` only remembers the order. It has a word while a hook changes the setting, and is empty once that is lowered.
+# The note `alone` only records that --go-alone was given. It has a word while a hook changes the setting, and is empty once that is lowered.
 # An operator can change the setting at any time, so the server's synchronous_standby_names ($1) decides.
 is_alone() {
   if [[ -z $1 ]]; then [[ -e $state/alone ]] || has_alone_line; else [[ -s $state/alone ]]; fi

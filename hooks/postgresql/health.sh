@@ -113,7 +113,7 @@ may_be_left_out() {
   ((${CONCLAVE_COPIES:-1} > 1)) && [[ -z ${PGAPPNAME:-} && -n $replica_name ]] && ! names_replica "$standby_names" "$replica_name"
 }
 
-# dpkg restarts only a server that Debian's unit has started. Any other primary makes way, if that loses no commit and leaves
+# dpkg restarts only a server that Debian's unit has started. Any other primary fails its check to cause a failover, if that loses no commit and leaves
 # enough copies. Call read_state and read_details first.
 should_make_way() {
   [[ -n $is_replaced ]] && ((${CONCLAVE_COPIES:-1} >= 2 && senders >= CONCLAVE_COPIES)) && ! is_being_installed &&
@@ -207,7 +207,7 @@ end_conflicting_sessions() {
   [[ $row == 0 ]] || say "ends $row sessions that hold up the replay"
 }
 
-# A former primary has said that it has dealt with the archive; see archive.sh.
+# Ends the warnings about a gap in the archive, once the former primary has archived its last WAL; see archive.sh.
 end_archive_doubts() {
   local each
   for each in $archived_timelines; do

@@ -15,8 +15,8 @@ finding() {
   findings+="$1 ${text//[$'\r\n']/ }"$'\n'
 }
 
-# Some tests are a burden to others: a wrong password, for one, can get this machine banned. Such a test is repeated the later, the longer
-# its result has been the same. Each has an entry "SINCE DUE INPUTS [FINDING]" under its name, which must be one word.
+# Some tests burden other hosts. For example, a wrong password can get this host banned. The longer the result of such a test stays
+# the same, the longer its next run is postponed. Each has an entry "SINCE DUE INPUTS [FINDING]" under its name, which must be one word.
 declare -A postponed=()
 
 # Notes that the test $1 has run with the inputs $2. It waits $4 seconds, or $3 percent of its result's age if that is given and less.

@@ -195,7 +195,7 @@ patiently() {
       since=$now
       report progress
     elif (($1 != NO_LIMIT)); then
-      # The hook must last until this wait ends, because it then knows what to do.
+      # The hook must not be terminated during this wait, because it handles the timeout itself.
       report progress
     fi
     ((now - since < $1)) || return 1

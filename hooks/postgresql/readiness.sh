@@ -126,7 +126,7 @@ test_peer() {
   local problem peer_archive_mode peer_names own_name test=login:${1//[[:space:]]/_}
   if [[ -n ${postponed[$test]:-} ]] && is_postponed "$test" "$2 ${password_version:=$(print_password_version)}"; then return 0; fi
   if ! try_replication "$1" "$3"; then
-    # A server that has died is soon no peer any more. In a pause, the operator may have stopped it.
+    # A server that has died soon leaves the list of peers. In a pause, the operator may have stopped it.
     [[ $2 != none || ! $problem =~ Connection\ refused|system\ is ]] || return 0
     if is_passing_error "$problem"; then
       finding 20 "$problem [peer_unreachable]"

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2034  # The hooks use the variables.
 # Starts and stops the server.
 
-# These are about the postmaster that was told to shut down. A service manager may have started another one since.
+# These functions ask about the postmaster that was told to shut down. A service manager may have started another one since.
 stopped_pid=
 has_stopped() { is_gone || [[ $pid != "$stopped_pid" ]]; }
 has_reacted() { has_stopped || [[ $status == stopping ]]; }
@@ -80,7 +80,7 @@ stop_writes() {
 # If the server went away under pg_ctlcluster, systemd would take its start for a failure.
 await_launch() { [[ -z ${unfinished:-} ]] || patiently "$NO_LIMIT" has_exited "$unfinished"; }
 
-# For a restart, which anybody may complete.
+# Stops the server for a restart. A service manager may start it again before the hook does.
 end_server() {
   await_launch
   if is_running; then stop_writes; fi
@@ -184,7 +184,7 @@ try_launch() {
 # If the server is stopped, this starts it as a standby. It may still be recovering when this returns.
 start_server() {
   local said='' sizes='' has_tried='' before
-  # An interrupted hook may have left some.
+  # An interrupted hook may have left settings that were meant for one start.
   lend_settings ''
   if is_stopping; then await_package; fi
   while is_stopping; do

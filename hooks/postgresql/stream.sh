@@ -37,7 +37,7 @@ ask_standby() {
     pg_is_wal_replay_paused(), $REPLAY_IS_BLOCKED, (SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'),
     (SELECT pid FROM pg_stat_wal_receiver), (SELECT status FROM pg_stat_wal_receiver),
     pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()"
-  # Only `sql` tells the cause of a failure.
+  # The open session hides errors, so a failed query is repeated with `sql` to learn the cause.
   [[ $status != ready ]] || ask_server "$query" || row=$(sql "$query" 2>&1) || refusal=${row%%$'\n'*} row=
   IFS='|' read -r caught_up is_paused is_blocked startup receiver receiver_status progress <<< "${row##*$'\n'}"
 }

@@ -6,7 +6,7 @@
 #
 # A position must never fall. So the note `has-led` has the position up to which this server's switches count in any case.
 
-# Whether the WAL between the positions $1 and $2 has a record that makes the switch before it count. If in doubt, it has.
+# Whether the WAL between the positions $1 and $2 has a record that makes the switch before it count. If the WAL cannot be read, the answer is yes.
 # $3 is the size of a segment.
 ends_discount() {
   local records has_failed=no

@@ -6,7 +6,7 @@ PATH=$PATH:/usr/sbin:/sbin
 # shellcheck source-path=SCRIPTDIR
 . "${BASH_SOURCE[0]%/*}/plan.sh"
 
-# Tells conclave more than the exit status can.
+# Adds a line to the hook's report for conclave.
 report() { printf '%s\n' "$*" >> "${CONCLAVE_REPORT:-/dev/null}"; }
 fail() {
   printf 'redis: %s\n' "$*" >&2
@@ -49,7 +49,7 @@ disconnect() {
 trap disconnect EXIT
 trap : PIPE
 
-# If redis-cli has exited, its own flags are wrong, and a second run says how.
+# If redis-cli has exited, its flags are wrong. A second run prints the error.
 give_up() {
   if (($1 <= 128)); then problem+="; check REDIS_CLI_ARGS: $(timeout --foreground 1 "${local_cli[@]}" ping 2>&1 | head -n 1)"; fi
   disconnect
@@ -81,13 +81,13 @@ ask_once() {
   return 1
 }
 
-# A change of role closes all connections, also that of a check which runs meanwhile. Every command here may be repeated.
+# A change of role closes all connections, including that of a running check. Retrying is safe, because every command here is idempotent.
 was_hung_up() { [[ $answer == *'reset by peer'* || $answer == *'closed the connection'* || $answer == *'Broken pipe'* ]]; }
 ask() { ask_once "$@" || { was_hung_up && disconnect && must_be_same_process && ask_once "$@"; }; }
 must() { "$@" || fail "$problem"; }
 
 # A service manager can restart Redis between any two commands, and the new process lacks the settings and perhaps the data.
-# After this call, the hook fails rather than go on with another process than the one in `ours`. $1 names its work.
+# After this call, the hook fails if the process is no longer the one in `ours`. $1 names the hook's work, for the message.
 process_run=''
 bind_to_process() { process_run=${ours[run_id]} work=$1; }
 must_be_same_process() {
@@ -98,7 +98,7 @@ must_be_same_process() {
 
 is_stopped() { [[ $answer == *'Connection refused' || $answer == *"${REDIS_HOST:-/}: No such file or directory" ]]; }
 
-# A Redis at maxclients says so and hangs up, and a client that is already sending can miss the words.
+# A Redis at maxclients sends an error and closes the connection. A client that is already sending can miss that error.
 is_full() {
   local said=$answer
   if was_hung_up; then
@@ -153,7 +153,7 @@ find_login() {
 }
 
 # Sets `replica_cli` to a redis-cli that uses TLS as this server does when it replicates. If the hooks cannot use the server's files, as
-# with a container or an encrypted key, their own flags have to do. This needs the section server in `ours`.
+# with a container or an encrypted key, it uses the hooks' own flags. This needs the section server in `ours`.
 find_replica_cli() {
   local each path flags=() own=tls previous=''
   local -A setting=()

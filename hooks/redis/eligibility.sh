@@ -15,7 +15,7 @@ list_masters() {
 
 boots_without_master() { [[ $(list_masters "$1" | tail -n 1) =~ [[:space:]]0$ ]]; }
 
-# The boot line may be on Redis's command line, which Redis overwrites. So only the role in which it has started shows that the
+# The *boot line*, `replicaof 127.0.0.1 0`, may be on the command line, which Redis overwrites. So only the role in which Redis has started shows that the
 # line is missing. A note keeps that fact when the role changes.
 has_booted_as_master() {
   if [[ ${ours[role]} == master ]] && ! is_promoted && ask info commandstats && [[ ! $answer =~ cmdstat_(replica|slave)of ]]; then

@@ -3,7 +3,7 @@
 # shellcheck source-path=SCRIPTDIR
 . "${BASH_SOURCE[0]%/*}/eligibility.sh"
 
-# After read_theirs has failed: whether a client would get nowhere either. A Redis that is full does not count.
+# After read_theirs has failed: whether a client would fail to connect too. A Redis at maxclients does not count.
 is_out_of_reach() {
   [[ -z ${answer// /} || $answer == *DENIED* || $answer == *'Could not connect'* && $answer != *SSL* ]]
 }
@@ -134,7 +134,7 @@ examine_follower() {
   [[ ${ours[master_link_status]} != up ]] || return 0
   if follows "$host" "$port"; then
     problem="does not replicate from $CONCLAVE_LEADER; check masterauth, and Redis's log"
-    # The leader has restarted with less data. As a master it would replace ours before on-follower could save them.
+    # The leader has restarted with less data. As a master, it would overwrite this server's data before on-follower has saved them.
     if ! leader_has "${ours[master_replid]}" "${ours[master_repl_offset]}"; then ask replicaof 127.0.0.1 0 || true; fi
   fi
   [[ ${theirs[role]:-} != master ]]

@@ -1,9 +1,9 @@
 # shellcheck shell=bash disable=SC2034  # The hooks use the variables.
 # Finds out how much data Redis has.
 #
-# That is its replication offset, except after a start from an append-only file, which does not keep the offset. But the
+# The position is the replication offset, except after a start from an append-only file, which does not keep the offset. But the
 # file grows by the same commands as the offset. So a note says which size belonged to which offset, and the size after
-# the start tells the rest. The note lies with the file, so that a backup of the directory brings its own.
+# the start gives the difference. The note is stored beside the file, so that a backup of the directory has a matching note.
 
 # shellcheck source-path=SCRIPTDIR
 . "${BASH_SOURCE[0]%/*}/history.sh"
@@ -95,7 +95,7 @@ recall_position() {
   # Since version 7, Redis begins with a small base file, which it counts only after a restart.
   if [[ ${BASH_REMATCH[4]} == 0 && -n ${ours[aof_rewrites]:-} ]]; then noted_size=$((noted_size + ours[aof_base_size])); fi
   if ((born == 0 || born != noted_born)); then has_keys || return 1; fi
-  # An older file comes from a backup. So does a newer one without a higher number, whichever machine's clock has dated it.
+  # A file that is older than the note comes from a backup. So does a newer file without a higher serial number, since clocks differ.
   ((born >= noted_born && serial >= noted_serial)) || return 1
   [[ -z $second ]] || ((born == noted_born || serial > noted_serial)) || return 1
   # The size of a file that has been rewritten tells nothing.
@@ -142,7 +142,7 @@ report_history() {
   if [[ ${CONCLAVE_ROLE:-} == none && ${ours[role]} == master ]] && has_keys; then report own-history; fi
 }
 
-# The offset of data that are foreign to the election cannot be compared with the others'. on-follower notes what counts instead.
+# The offset of data that are foreign to the election cannot be compared with the others'. on-follower writes a substitute into the note `standing`.
 apply_standing() { if [[ -s $notes.standing ]] && has_keys; then read -r position < "$notes.standing" || true; fi; }
 
 # It forgets the reading, so that a note which nobody renews prevents one promotion at most.
@@ -172,7 +172,7 @@ find_position() {
     elif [[ ${ours[aof_rewrite_scheduled]} == 0 && -z $writer ]]; then
       # Ordinary writes move offset and size alike, and need no new note.
       state="$history $((position - size)) ${ours[aof_base_size]} ${ours[aof_rewrite_in_progress]} ${ours[aof_rewrites]:-}"
-      # After a rewrite that no check has seen, only the noted offset is left. Nobody can replace a lone master that seems to
+      # After a rewrite that no check has seen, only the noted offset is left. No replica can replace a master that goes on alone and seems to
       # have lost data, so that master notes every position.
       if [[ -e $notes.alone ]]; then state+=" $position"; fi
       if [[ $state != "$noted" ]]; then

@@ -19,7 +19,7 @@ test_peer() {
   elif [[ $problem != *firewall* ]]; then
     postpone "$test" "$inputs" 50 "$TEST_INTERVAL_S" "$problem [cannot_follow]"
   elif [[ $2 != none || $problem != *'nothing listens'* ]]; then
-    # A server that has died is soon no peer any more. In a pause, the operator may have stopped it.
+    # A server that has died soon leaves the list of peers. In a pause, the operator may have stopped it.
     finding 20 "$problem [peer_unreachable]"
   fi
 }

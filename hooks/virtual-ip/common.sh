@@ -3,7 +3,7 @@
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
 
-# Tells conclave more than the exit status can.
+# Adds a line to the hook's report for conclave.
 report() { printf '%s\n' "$*" >> "${CONCLAVE_REPORT:-/dev/null}"; }
 fail() {
   printf 'virtual-ip: %s\n' "$*" >&2
