@@ -24,7 +24,7 @@ class PausedCache : public testing::Test {
 
   std::string refusal() const {
     const election::Keys keys("cache");
-    std::vector<KeyValue> kvs{{.key = keys.memory, .value = memory_.put(keys.memory).value}};
+    std::vector<KeyValue> kvs{{.key = keys.history, .value = memory_.put(keys.history).value}};
     LeaseId lease = 0;
     for (const election::Entry& server : servers_) {
       ++lease;
