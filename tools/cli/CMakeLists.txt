@@ -15,14 +15,14 @@ cli_folder(store accounts accounts.cc)
 
 cli_folder(locks args account_requests.cc arguments.cc help.cc help_outline.cc input_rules.cc likely_mistakes.cc line_wrap.cc
   member_requests.cc numbers.cc parse.cc password_copy.cc requests.cc secrets.cc settings.cc suggestions.cc
-  txn_script.cc unread_variables.cc)
+  txn_script.cc)
 cli_folder(locks verbs check_flags.cc context.cc recipe_rights.cc serving.cc verb_table.cc)
 cli_folder(locks completion completion.cc)
 cli_folder(locks turns queue_text.cc supervised.cc turn_queue.cc)
 cli_folder(locks lock lock.cc)
 cli_folder(locks election elect.cc election_text.cc election_verbs.cc)
 cli_folder(locks once once.cc once_text.cc)
-cli_folder(jobs semaphore queue_pace.cc checkpoint.cc semaphore.cc semaphore_flags.cc semaphore_text.cc)
+cli_folder(jobs semaphore checkpoint.cc semaphore.cc semaphore_flags.cc semaphore_text.cc)
 cli_folder(jobs tasks batch_progress.cc task_orders.cc task_work.cc tasks_text.cc)
 cli_folder(jobs rollout hosts_file.cc plan_flags.cc rollout_orders.cc rollout_run.cc
   rollout_status.cc rollout_text.cc)

@@ -14,7 +14,6 @@
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/secrets.h"
 #include "conclave/cli/args/settings.h"
-#include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/verb_table.h"

@@ -52,18 +52,15 @@ class Advice(Rig):
 
     def test_a_program_in_the_place_of_a_name(self) -> None:
         self.script("deploy.sh", "#!/bin/sh\n")
-        for line, role in (("lock ./deploy.sh", "NAME"), ("lock deploy.sh --ttl 30", "NAME"), (f"lock {self.folder}/deploy.sh", "NAME"),
-                           ("lock ./deploy.sh production", "NAME"), ("semaphore ./deploy.sh --limit 2", "NAME"),
-                           ("once ./deploy.sh --every 1h", "NAME"), ("rollout run ./deploy.sh", "NAME"),
-                           ("elect db ./deploy.sh", "VALUE"), ("watch ./deploy.sh", "KEY")):
-            self.says(line, f'deploy.sh" is taken as {role}, and does not run')
-        self.assertIn("write: conclave lock NAME -- ./deploy.sh\n", self.said("lock ./deploy.sh", 123))
+        for line in f"lock {self.folder}/deploy.sh", "elect db ./deploy.sh":
+            self.says(line, 'deploy.sh" is taken as an operand, so this command joins a queue; to run it, put -- before it')
+        self.assertIn("write conclave lock NAME -- COMMAND\n", self.said("lock ./deploy.sh", 123))
         for line in ("lock ./deploy.sh -- ./deploy.sh", "lock ./deploy.sh --list", "lock ./deploy.sh --detach --ttl 1m",
                      "elect ./deploy.sh --list", "put ./deploy.sh x"):
             self.assertNotIn("hint", self.said(line, 0), line)
         self.script("dos.sh", "#!/bin/sh\r\n")
         self.assertNotIn("is taken as", self.said("lock ./dos.sh -- ./dos.sh", 127))
-        for name in "true", "/locks/deploy", "/tmp":
+        for name in "true", "/locks/deploy", "/tmp", "./no-such-file":
             self.says(f"lock {name}", f"{name}/")
             self.assertNotIn("hint", self.recent())
 
@@ -98,16 +95,6 @@ class Advice(Rig):
             self.says(f"watch a -- {command}", advice)
         for line in "register web 127.0.0.1:80 --drain 0 --check job.sh", "elect db a --stay --on-leader job.sh":
             self.says(line, "job.sh is not in PATH; did you mean ./job.sh?")
-
-    def test_a_part_of_a_url_in_the_place_of_a_shell_line(self) -> None:
-        self.says("elect db a --stay --check 'localhost/up?a=1'", "for HTTP, write http://HOST:PORT/up?a=1\n")
-        self.says("rollout run up --state-dir up --until http://127.0.0.1:80/up -- true", "--until takes a shell line; for HTTP")
-        self.log.truncate(0)
-        self.conclave("register", "web", "127.0.0.1:80", "--check", "echo >> checks", "--check", "/health", "--check-interval", "10ms")
-        checks = self.folder / "checks"
-        self.until("several checks", lambda: checks.exists() and len(checks.read_text()) > 3)
-        said = (self.folder / "log").read_text()
-        self.assertEqual((said.count("for HTTP, write http://127.0.0.1:80/health\n"), said.count("/health: not found")), (1, 1), said)
 
     def test_an_error_names_the_flag_or_command_that_is_missing(self) -> None:
         for line, status, advice in (

@@ -52,7 +52,7 @@ class Habits(Rig):
         self.assertIn("nothing was run", self.in_pipe("lock backup touch ran -h db1", 123))
         for line in "lock backup --list -- touch ran", "elect db --list -- touch ran":
             self.assertIn("runs no COMMAND: touch", self.in_pipe(line, 123))
-        self.assertIn("conclave lock backup --ttl 30 -- touch ran", self.in_pipe("lock backup touch ran --ttl 30", 123))
+        self.assertIn('--ttl may be meant for "touch"', self.in_pipe("lock backup touch ran --ttl 30", 123))
         self.assertFalse((self.folder / "ran").exists())
 
     def test_help_after_a_word_too_many(self) -> None:

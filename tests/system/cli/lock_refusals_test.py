@@ -69,6 +69,10 @@ class Refusals(Rig):
         self.expect("conclave lock 9 9> file", 123, "NAME -- COMMAND")
         self.expect("conclave lock 9 -- true 9> file", 0)
 
+    def test_an_inherited_pipe_does_not_forbid_its_number_as_a_name(self) -> None:
+        self.shell("exec conclave lock 9 9< <(true)")
+        self.until("the lock", lambda: "9: held" in self.output("lock", "--list", "9"))
+
     def test_setsid_cannot_hide_a_failure(self) -> None:
         for verb in "lock a", "once a --every 1h", "semaphore a --limit 1", "tasks work a", "rollout run a --state-dir state":
             self.expect(f"conclave {verb} -- setsid false", 123, "write setsid -w")

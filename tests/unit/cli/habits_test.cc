@@ -103,15 +103,10 @@ TEST_F(HabitsTest, TheHelpIsPrintedWhereverItIsAskedFor) {
   }
 }
 
-TEST_F(HabitsTest, TheRefusalShowsBothReadings) {
-  const auto shows = [](const std::string& theirs, const std::string& ours) {
-    return testing::EndsWith("\n  for the command: conclave " + theirs +
-                             "\n  for conclave:    conclave " + ours);
-  };
+TEST_F(HabitsTest, TheRefusalNamesTheWordThatIsUnclear) {
   EXPECT_THAT(complaint("lock -q a job now --ttl 30 x"),
-              shows("lock -q a -- job now --ttl 30 x", "lock -q a --ttl 30 -- job now x"));
-  EXPECT_THAT(complaint("lock a git checkout -- file"),
-              shows("lock a -- git checkout -- file", "lock a -- git checkout file"));
+              HasSubstr("--ttl may be meant for \"job\" or for conclave"));
+  EXPECT_THAT(complaint("lock a git checkout -- file"), HasSubstr("-- may be meant for \"git\""));
   EXPECT_THAT(complaint("lock a --user ann:secret job --password=secret"),
               Not(HasSubstr("secret")));
   for (const char* line : {"lock a --ttl 30 job now", "-w json lock -q a -- job --ttl 30",
@@ -120,26 +115,17 @@ TEST_F(HabitsTest, TheRefusalShowsBothReadings) {
   }
 }
 
-TEST_F(HabitsTest, TheWordsOfOtherToolsGetAPointer) {
-  const std::map<std::string, std::string> pointers{
-      {"lock -n a job", "--timeout 0"},
-      {"lock -n=3 a job", "conclave semaphore NAME --limit N"},
-      {"once a --nonblock job", "--timeout 0"},
-      {"lock --wait 5 a job", "--timeout TIME"},
-      {"lock a -c job", "-- sh -c"},
-      {"lock -s a job", "--shared"},
-      {"status --json", "-w json"},
-      {"status -o json", "-w json"},
-      {"-o json status", "-w json"},
-      {"rollout status --output=json", "-w json"},
-      {"status -w", "write --watch"},
-      {"discover -w web", "write --watch"},
-      {"election db", "did you mean elect?"},
-      {"rollout list", "did you mean rollout status?"}};
-  for (const auto& [line, pointer] : pointers) {
-    EXPECT_THAT(complaint(line), HasSubstr(pointer)) << line;
+TEST_F(HabitsTest, TheFlagsOfOtherToolsAreRefused) {
+  for (const char* line : {"lock -n a job", "once a --nonblock job", "lock --wait 5 a job",
+                           "lock a -c job", "lock -s a job", "status --json", "-o json status"}) {
+    EXPECT_THAT(complaint(line), HasSubstr("unknown flag")) << line;
   }
-  EXPECT_THAT(complaint("lock -w 5 a job"), HasSubstr("--timeout 5"));
+  for (const char* line :
+       {"lock -w 5 a job", "once a -w5 -- job", "semaphore a -w=1m -- job", "tasks wait a -w 5"}) {
+    EXPECT_THAT(complaint(line), HasSubstr("--write-out takes")) << line;
+  }
+  variables_ = {{"CONCLAVE_WRITE_OUT", "addr"}};
+  EXPECT_EQ(complaint("once a -- job"), "none") << "the variable may be meant for discover";
   EXPECT_THAT(parse("status -w json").value().warnings, IsEmpty());
   EXPECT_THAT(parse("discover web -w addr").value().warnings, IsEmpty());
   for (const char* line : {"lock a head -n 1", "lock a sh -c job", "lock a curl -o file"}) {

@@ -10,7 +10,6 @@
 
 #include "conclave/cli/args/likely_mistakes.h"
 #include "conclave/cli/args/parse.h"
-#include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/cli/verbs/context.h"
@@ -103,27 +102,17 @@ TEST_F(InputRulesTest, ANameThatWouldBeASecondLockIsRefused) {
 TEST_F(InputRulesTest, AnOperandThatLooksLikeAnActionGetsAHint) {
   const auto hints = [this](const Line& words) { return likely_mistakes(parse(words).value()); };
   EXPECT_THAT(hints({"lock", "list"}),
-              ElementsAre("\"list\" is taken as NAME, so this command joins a queue; you may mean: "
-                          "conclave lock --list"));
-  EXPECT_THAT(hints({"elect", "db", "status"}), ElementsAre(testing::EndsWith("elect db --list")));
-  EXPECT_THAT(hints({"elect", "pause", "db"}), ElementsAre(testing::EndsWith("elect db --pause")));
-  EXPECT_THAT(hints({"elect", "db", "Step_Down"}),
-              ElementsAre(testing::EndsWith("elect db --step-down")));
-  EXPECT_THAT(hints({"elect", "db", "failover"}),
-              ElementsAre(testing::EndsWith("elect db --step-down")));
-  EXPECT_THAT(hints({"elect", "db", "forget"}),
-              ElementsAre(testing::EndsWith("db --forget VALUE")));
-  EXPECT_THAT(hints({"elect", "db", "handover", "h:1"}),
-              ElementsAre(testing::EndsWith("elect db --hand-over h:1")));
-  EXPECT_THAT(hints({"lock", "job", "status"}),
-              ElementsAre("\"status\" is taken as COMMAND, so this command joins a queue; you may "
-                          "mean: conclave lock job --list"));
-  EXPECT_THAT(hints({"semaphore", "list"}),
-              ElementsAre(testing::EndsWith("semaphore NAME --status")));
+              ElementsAre("\"list\" is taken as an operand, so this command joins a queue; you may "
+                          "mean --list"));
+  EXPECT_THAT(hints({"elect", "db", "status"}), ElementsAre(testing::EndsWith("mean --status")));
+  EXPECT_THAT(hints({"elect", "pause", "db"}), ElementsAre(testing::EndsWith("mean --pause")));
+  EXPECT_THAT(hints({"elect", "db", "step-down"}), ElementsAre(testing::EndsWith("--step-down")));
+  EXPECT_THAT(hints({"semaphore", "list"}), ElementsAre(testing::EndsWith("mean --list")));
   for (const Line& meant : {Line{"lock", "list", "--", "true"},
                             {"lock", "--list", "list"},
                             {"lock", "list", "-q"},
                             {"lock", "pause"},
+                            {"lock", "shared"},
                             {"lock", "job", "--", "ls"},
                             {"lock", "job", "--", "git", "status"},
                             {"elect", "db", "leader", "--", "./serve"},

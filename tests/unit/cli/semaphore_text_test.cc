@@ -2,7 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/cli/semaphore/queue_pace.h"
 #include "conclave/runner/permit/semaphore_policy.h"
 
 namespace conclave::cli {
@@ -28,15 +27,14 @@ SemaphoreState rollout() {
 }
 
 TEST(SemaphoreText, ShowsHoldersWaitersAndUnfinishedRuns) {
-  EXPECT_EQ(semaphore_text("up", rollout(), 90s),
-            "up: 3 of 3 held, 1 waiting (at this pace the last one for about 1 min), 1 failed, "
-            "1 unfinished\n"
+  EXPECT_EQ(semaphore_text("up", rollout()),
+            "up: 3 of 3 held, 1 waiting, 1 failed, 1 unfinished\n"
             "  limit 3, 1 in each zone, until 2 have failed\n"
             "  holds slot 0  web-1:41 (apt)  12 min  id web-1, zone r1, durable, overdue\n"
             "  holds slot 1  web-2:42 (apt)  3 s     id +1f, weight 2\n"
             "  waits 1st     web-3:43 (apt)  9 s     zone r1\n"
             "  unfinished    web-4:44 (apt)  -       id web-4: exit status 1\n");
-  EXPECT_EQ(semaphore_line("up", rollout(), std::nullopt),
+  EXPECT_EQ(semaphore_line("up", rollout()),
             "up: 3 of 3 held by web-1, web-2:42 (apt); 1 waiting, 1 failed, 1 unfinished\n");
 }
 
@@ -67,20 +65,6 @@ TEST(SemaphoreText, IsOneObjectInJson) {
             R"("host":"web-3","pid":43,"label":"apt","age_ms":9000}],"unfinished":[{"id":"web-4",)"
             R"("reason":"exit status 1","host":"web-4","pid":44,"label":"apt"}]})"
             "\n");
-}
-
-TEST(QueuePace, EstimatesFromThoseWhoHaveLeft) {
-  QueuePace pace;
-  const Instant start{};
-  pace.observe(start, {"a", "b", "c", "d"});
-  EXPECT_EQ(pace.last_wait(), std::nullopt) << "nobody has left yet";
-  pace.observe(start + 10s, {"b", "c", "d", "e"});
-  EXPECT_EQ(pace.last_wait(), 40s);
-  pace.observe(start + 20s, {});
-  EXPECT_EQ(pace.last_wait(), std::nullopt) << "nobody waits";
-  // The time in which nobody waited does not count.
-  pace.observe(start + 10min, {"f"});
-  EXPECT_EQ(pace.last_wait(), 4s);
 }
 
 }  // namespace

@@ -1,7 +1,6 @@
 #include "conclave/cli/args/parse.h"
 
 #include <algorithm>
-#include <array>
 #include <cctype>
 #include <exception>
 #include <iterator>
@@ -21,6 +20,7 @@
 #include "conclave/cli/args/help.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/suggestions.h"
+#include "conclave/cli/format/printer.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/client/settings/variables.h"
 
@@ -215,7 +215,7 @@ class Parser {
       if (auto checked = check_combinations(); !checked) return checked.error();
     }
     if (auto chosen = choose_password(); !chosen) return chosen.error();
-    if (!write_out_pointer_.empty()) return wrong("-w names no format");
+    if (auto checked = check_format(); !checked) return checked.error();
     return std::move(arguments_);
   }
 
@@ -224,8 +224,6 @@ class Parser {
     what = abridged_message(std::move(what));
     // Escape CR, or a terminal would overwrite the beginning of the message.
     absl::StrReplaceAll({{"\r", "\\r"}}, &what);
-    const bool has_advice = what.ends_with('?') || what.contains(kCommandFlagsHint);
-    if (!has_advice && !write_out_pointer_.empty()) what += "; " + write_out_pointer_;
     const std::string verb =
         arguments_.verb == nullptr ? "" : " " + std::string(arguments_.verb->name);
     return usage_error(
@@ -302,11 +300,8 @@ class Parser {
       const bool is_known = name == "--version" ||
                             flag_given_by(name, flags_of_no_verb()) != nullptr ||
                             std::ranges::any_of(verbs_, takes_it);
-      if (is_flag(name) && !is_known) {
-        const std::string pointer = pointer_for_flag(nullptr, name);
-        return wrong("unknown flag " + name +
-                     (pointer.empty() ? suggested_flag(flags_of_no_verb(), words_[i]) : pointer));
-      }
+      if (is_flag(name) && !is_known)
+        return wrong("unknown flag " + name + suggested_flag(flags_of_no_verb(), words_[i]));
       if (takes_next_word(words_[i])) ++i;
     }
     return wrong(complaint + go_quoted(words_[at]) + suggested_verb(verbs_, group, words_[at]));
@@ -359,36 +354,10 @@ class Parser {
       // The word after a mistyped flag may be its value, so that flag is the error to report.
       if (flag == nullptr && !program_at_) return;
       if (flag == nullptr) continue;
-      if (program_at_) flags_after_program_.push_back(*flag);
+      if (program_at_ && flag_after_program_.empty()) flag_after_program_ = both_spellings(*flag);
       if (word.starts_with("-h") && plain_words > 0) short_help_follows_operand_ = true;
-      if (flag->kind == ValueKind::boolean) continue;
-      std::string value = word.substr(word.size() > 2 && word[2] == '=' ? 3 : 2);
-      if (names(word, *flag) && ++i < words_.size()) value = words_[i];
-      if (word.starts_with("-w") && !program_at_) {
-        write_out_pointer_ = pointer_for_write_out(*verb, value);
-      }
+      if (flag->kind != ValueKind::boolean && names(word, *flag)) ++i;
     }
-  }
-
-  // Returns the command line with "--" inserted before the program. Conclave's flags after the
-  // program's name move before the "--" if `are_flags_ours`, and otherwise stay with the program.
-  std::string line_with_dashes(std::size_t program_at, bool are_flags_ours) const {
-    std::string ours = "conclave " + std::string(arguments_.verb->name);
-    std::string theirs = " --";
-    for (std::size_t i = 0; i < words_.size(); ++i) {
-      const Flag* const flag = flag_given_by(words_[i], flags_);
-      std::string& part = i < program_at || (flag != nullptr && are_flags_ours) ? ours : theirs;
-      const bool is_secret =
-          flag != nullptr && (flag->kind == ValueKind::password || flag->kind == ValueKind::login);
-      part += " " + (is_secret ? dashed(*flag) + " …" : shell_word(words_[i]));
-      const bool has_value = flag != nullptr && flag->kind != ValueKind::boolean &&
-                             names(words_[i], *flag) && i + 1 < words_.size();
-      if (has_value) ++i;
-      if (has_value && !is_secret) part += " " + shell_word(words_[i]);
-    }
-    if (has_dashes_ && !are_flags_ours) theirs += " --";
-    for (const std::string& word : after_dashes_) theirs += " " + shell_word(word);
-    return printable(ours + theirs);
   }
 
   // Rejects our flags after the program's name, because the program may have a --limit of its own.
@@ -406,13 +375,11 @@ class Parser {
       }
       return {};
     }
-    if (flags_after_program_.empty() && !has_dashes_) return {};
-    const std::string word =
-        flags_after_program_.empty() ? "--" : both_spellings(flags_after_program_[0]);
-    return usage_error("nothing was run: " + word + " may be meant for " + program +
-                       " or for conclave" + std::string(kCommandFlagsHint) +
-                       "\n  for the command: " + line_with_dashes(*program_at_, false) +
-                       "\n  for conclave:    " + line_with_dashes(*program_at_, true));
+    if (flag_after_program_.empty() && !has_dashes_) return {};
+    return wrong(formatted(
+        "nothing was run: {0} may be meant for {1} or for conclave; write conclave's flags first, "
+        "then --, then {1}{2}",
+        flag_after_program_.empty() ? "--" : flag_after_program_, program, kCommandFlagsHint));
   }
 
   // `word` is the flag as Boost reports it.
@@ -420,12 +387,6 @@ class Parser {
     const Verb* const verb = arguments_.verb;
     // Strip the value, because it may be a password.
     const std::string typed = word.substr(0, word.find('='));
-    const auto is_typed = [&](const std::string& each) { return each.starts_with(typed); };
-    const auto own_words = std::span(words_).first(program_at_.value_or(words_.size()));
-    const std::string pointer = pointer_for_flag(verb, typed);
-    if (!pointer.empty() && std::ranges::any_of(own_words, is_typed)) {
-      return wrong("unknown flag " + typed + pointer);
-    }
     if (verb == nullptr) flags_.push_back({BooleanFlag("version"), {}});
     const std::string hint(verb != nullptr && verb->takes_command ? kCommandFlagsHint : "");
     return wrong("unknown flag " + typed + hint + suggested_flag(flags_, typed));
@@ -593,6 +554,13 @@ class Parser {
     return {};
   }
 
+  // In flock, -w limits the wait. A verb that prints nothing would ignore it, and wait forever.
+  Result<void> check_format() const {
+    if (!arguments_.takes(kTimeoutFlag) || !is_flag(arguments_.origin(kWriteOutFlag))) return {};
+    const Result<PrintOptions> known = with_format(arguments_.get(kWriteOutFlag), {});
+    return known ? Result<void>() : wrong(known.error().message);
+  }
+
   // Picks one source for the password. The command line takes precedence over the environment.
   Result<void> choose_password() {
     Arguments::Value& file = arguments_.values_[kPasswordFileFlag];
@@ -677,9 +645,8 @@ class Parser {
   bool has_dashes_ = false;
   bool begins_with_help_ = false;
   std::optional<std::size_t> program_at_;  // in words_; nullopt if no program stands before "--"
-  std::vector<Flag> flags_after_program_;
+  std::string flag_after_program_;  // the first of our flags after program_at_, for a message
   bool short_help_follows_operand_ = false;
-  std::string write_out_pointer_;  // a hint, if -w seems to be meant as another tool's flag
   std::string_view alias_;
   std::string_view alias_target_;
   std::vector<Flag> flags_;

@@ -117,9 +117,8 @@ struct Verb {
   // If true, the verb itself checks the last required operand, because some flags make it optional.
   bool checks_last_operand = false;
   std::array<ValueKind, 4> operand_kinds{};  // one per operand; the default is `text`
-  bool takes_command = false;       // the words after "--", or after the operands, are a command
-  bool holds_turn = false;          // waits for a lock or the like; has more exit statuses
-  std::string_view extra_format{};  // a value of --write-out that only this verb takes
+  bool takes_command = false;  // the words after "--", or after the operands, are a command
+  bool holds_turn = false;     // waits for a lock or the like; has more exit statuses
   std::string_view summary{};
   std::string_view details{};  // further lines of its help, may be empty
   std::string_view example{};

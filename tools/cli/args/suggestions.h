@@ -15,11 +15,4 @@ std::string suggested_verb(std::span<const Verb> verbs, std::string_view group,
 // Suggests a flag for a typo, or returns "". `typed` may look like "--tll", "-ttl" or "--tll=5".
 std::string suggested_flag(std::span<const Flag> flags, std::string_view typed);
 
-// If `typed` is a flag of flock, kubectl or Consul, returns advice such as "; for JSON, write -w
-// json". Otherwise returns "". `verb` may be null. `typed` must not include "=VALUE".
-std::string pointer_for_flag(const Verb* verb, std::string_view typed);
-// Returns advice that names the right flag if `value`, the word after -w, suggests that the user
-// meant flock's -w (a timeout) or kubectl's -w (watch). Otherwise returns "".
-std::string pointer_for_write_out(const Verb& verb, std::string_view value);
-
 }  // namespace conclave::cli

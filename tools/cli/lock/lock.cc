@@ -46,11 +46,13 @@ struct LockFlags {
   std::chrono::milliseconds request_timeout{};
 };
 
-// flock's users write a script or an open file descriptor in the place of NAME.
+// flock's users write a script, or the descriptor of a file, in the place of NAME. An inherited
+// pipe or socket, as under make or systemd, does not make its number such a descriptor.
 bool is_script_or_descriptor(const std::string& name) {
+  const bool is_number = parse_integer<int>(name).value_or(0) > 2;
   std::error_code ignored;
-  return name.starts_with("./") || (parse_integer<int>(name).value_or(0) > 2 &&
-                                    std::filesystem::exists("/dev/fd/" + name, ignored));
+  return (is_number || name.starts_with("./")) &&
+         std::filesystem::is_regular_file(is_number ? "/dev/fd/" + name : name, ignored);
 }
 
 Result<LockFlags> lock_flags(const Arguments& arguments) {

@@ -129,7 +129,6 @@ constexpr Verb kDiscoverVerbs[] = {
     {.name = "discover",
      .operands = "SERVICE",
      .operand_kinds = {ValueKind::key_part},
-     .extra_format = "addr",
      .summary = "print the instances of a service",
      .details = kDiscoverDetails,
      .example = "  conclave discover web\n"

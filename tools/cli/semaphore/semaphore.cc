@@ -1,12 +1,10 @@
 #include <algorithm>
 #include <cstdio>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 
 #include "conclave/base/text/format.h"
-#include "conclave/cli/semaphore/queue_pace.h"
 #include "conclave/cli/semaphore/semaphore_flags.h"
 #include "conclave/cli/semaphore/semaphore_text.h"
 #include "conclave/cli/turns/queue_text.h"
@@ -40,30 +38,17 @@ SemaphoreState without_times(SemaphoreState state) {
   return state;
 }
 
-std::set<std::string> tickets(const SemaphoreState& state) {
-  std::set<std::string> tickets;
-  for (const PermitWaiter& waiter : state.queue) {
-    tickets.insert(waiter.key.substr(waiter.key.rfind('/') + 1));
-  }
-  return tickets;
-}
-
 // Follows the semaphore's state. A terminal is redrawn every second; otherwise each change prints a
 // line. Returns an exit status, and only after an error.
 int watch_semaphore(Store& store, const std::string& name, bool json) {
   const bool redraws = !json && terminal_rows().has_value();
-  QueuePace pace;
   std::string shown;
   const auto show = [&](const SemaphoreState& state) {
-    pace.observe(BootClock::now(), tickets(state));
-    if (redraws) {
-      return print("\x1b[H\x1b[J" + cut_to_terminal(semaphore_text(name, state, pace.last_wait())));
-    }
+    if (redraws) return print("\x1b[H\x1b[J" + cut_to_terminal(semaphore_text(name, state)));
     const SemaphoreState still = without_times(state);
-    const std::string news = json ? semaphore_json(name, still) : semaphore_line(name, still, {});
+    const std::string news = json ? semaphore_json(name, still) : semaphore_line(name, still);
     if (std::exchange(shown, news) == news) return 0;
-    return print(json ? semaphore_json(name, state)
-                      : semaphore_line(name, state, pace.last_wait()));
+    return print(json ? semaphore_json(name, state) : semaphore_line(name, state));
   };
   const auto ended = runner::poll_store(
       {.subject = "the semaphore",
@@ -85,8 +70,7 @@ int list_semaphores(Store& store, bool json) {
     // The semaphore was removed after it was listed.
     if (!state && state.error().code == Errc::not_found) continue;
     if (!state) return fail(of_store(state.error()));
-    const int status =
-        print(json ? semaphore_json(name, *state) : semaphore_line(name, *state, {}));
+    const int status = print(json ? semaphore_json(name, *state) : semaphore_line(name, *state));
     if (status != 0) return status;
   }
   return 0;
@@ -95,7 +79,7 @@ int list_semaphores(Store& store, bool json) {
 int show_semaphore(Store& store, const std::string& name, bool json) {
   const auto state = Semaphore::status(store, name);
   if (!state) return fail(of_store(state.error()));
-  return print(json ? semaphore_json(name, *state) : semaphore_text(name, *state, {}));
+  return print(json ? semaphore_json(name, *state) : semaphore_text(name, *state));
 }
 
 // Changes the given fields of the limit. Creates the semaphore if it does not exist.

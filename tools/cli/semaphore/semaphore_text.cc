@@ -21,10 +21,8 @@ std::string holder_name(const PermitHolder& holder) {
   return holder.id.starts_with('+') ? process_text(holder.info) : name_text(holder.id);
 }
 
-std::string counts_text(const SemaphoreState& state,
-                        std::optional<std::chrono::milliseconds> last_wait) {
+std::string counts_text(const SemaphoreState& state) {
   std::string text = formatted("{} waiting", state.queue.size());
-  if (last_wait) text += " (at this pace the last one for about " + age_text(*last_wait) + ")";
   if (state.failures > 0) text += formatted(", {} failed", state.failures);
   if (!state.unfinished.empty()) {
     text += formatted(", {} unfinished", state.unfinished.size());
@@ -94,17 +92,15 @@ Json limit_json(const SemaphoreLimit& limit) {
 
 }  // namespace
 
-std::string semaphore_line(const std::string& name, const SemaphoreState& state,
-                           std::optional<std::chrono::milliseconds> last_wait) {
+std::string semaphore_line(const std::string& name, const SemaphoreState& state) {
   std::string text = name_text(name) + ": " + used_text(state);
   std::vector<std::string> names;
   for (const PermitHolder& holder : state.holders) names.push_back(holder_name(holder));
   if (!names.empty()) text += " by " + joined(names, ", ");
-  return formatted("{}; {}\n", text, counts_text(state, last_wait));
+  return formatted("{}; {}\n", text, counts_text(state));
 }
 
-std::string semaphore_text(const std::string& name, const SemaphoreState& state,
-                           std::optional<std::chrono::milliseconds> last_wait) {
+std::string semaphore_text(const std::string& name, const SemaphoreState& state) {
   Rows rows;
   for (const PermitHolder& holder : state.holders) {
     rows.push_back({formatted("holds slot {}", holder.slot), process_text(holder.info),
@@ -119,7 +115,7 @@ std::string semaphore_text(const std::string& name, const SemaphoreState& state,
                     formatted("id {}: {}", name_text(run.id), printable(run.reason))});
   }
   return formatted("{}: {}, {}\n  limit {}\n{}", name_text(name), used_text(state),
-                   counts_text(state, last_wait), state.limit.text(), aligned(rows, "  "));
+                   counts_text(state), state.limit.text(), aligned(rows, "  "));
 }
 
 std::string semaphore_json(const std::string& name, const SemaphoreState& state) {

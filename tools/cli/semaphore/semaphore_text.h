@@ -1,7 +1,5 @@
 #pragma once
 
-#include <chrono>
-#include <optional>
 #include <string>
 
 #include "conclave/semaphore/semaphore.h"
@@ -9,12 +7,9 @@
 namespace conclave::cli {
 
 // Returns a line such as "upgrades: 3 of 3 held by web-1, web-4, web-7; 2 waiting, 1 failed".
-// `last_wait` is the estimated wait of the last waiter in the queue.
-std::string semaphore_line(const std::string& name, const SemaphoreState& state,
-                           std::optional<std::chrono::milliseconds> last_wait);
+std::string semaphore_line(const std::string& name, const SemaphoreState& state);
 // Returns a summary, the limit, and a line for each holder, waiter and unfinished run.
-std::string semaphore_text(const std::string& name, const SemaphoreState& state,
-                           std::optional<std::chrono::milliseconds> last_wait);
+std::string semaphore_text(const std::string& name, const SemaphoreState& state);
 std::string semaphore_json(const std::string& name, const SemaphoreState& state);
 
 }  // namespace conclave::cli

@@ -3,16 +3,11 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
-#include <cstdlib>
 #include <string>
 #include <utility>
 #include <variant>
 #include <vector>
 
-#include <unistd.h>
-
-#include "conclave/base/text/display.h"
-#include "conclave/base/text/split.h"
 #include "conclave/base/text/text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/runner/health/probe.h"
@@ -88,29 +83,13 @@ Result<ProbeTarget> with_probe_flags(const Arguments& arguments, ProbeTarget tar
   return target;
 }
 
-bool names_a_program(const std::string& word) {
-  if (word.contains('/')) return ::access(word.c_str(), X_OK) == 0;
-  const char* const path = ::secure_getenv("PATH");
-  for (std::string_view rest = path != nullptr ? path : ""; !rest.empty();) {
-    std::string file(take_until(rest, ':'));
-    if (::access(file.append("/").append(word).c_str(), X_OK) == 0) return true;
-  }
-  return false;
-}
-
 // Whether --check is a URL. Text with an unknown scheme is a shell line if it could succeed as one.
 bool is_check_address(std::string_view text) {
   if (!ProbeTarget::is_address(text)) return false;
   text = trimmed(text);
   if (text.starts_with("http") || text.starts_with("tcp:") || ProbeTarget::parse(text)) return true;
   return !text.contains("||") && !text.contains("; ") &&
-         !names_a_program(std::string(text.substr(0, text.find_first_of(" \t"))));
-}
-
-// Whether a shell line is one word such as "/health" or "localhost/health", which names no file.
-bool is_path_of_url(const std::string& line) {
-  return line.contains('/') && !line.starts_with('.') &&
-         line.find_first_of(" \t\n$`'\"\\~*;|<>") == line.npos && ::access(line.c_str(), F_OK) != 0;
+         !runner::why_cannot_start(std::string(text.substr(0, text.find_first_of(" \t")))).empty();
 }
 
 // `what` is one value of --check.
@@ -139,14 +118,6 @@ Result<runner::CheckOptions> check_options(const Arguments& arguments) {
   for (const std::string& what : arguments.get(kCheckFlag)) {
     Result<runner::CheckTarget> target = check_target_of(arguments, what);
     if (!target) return target.error();
-    if (std::holds_alternative<std::string>(*target) && is_path_of_url(what)) {
-      const bool has_address = arguments.verb->name == "register";
-      say("hint: --check " + printable(what) +
-          " is taken as a program, which does not exist; for HTTP, write http://" +
-          printable((has_address ? arguments.operands.at(1) : "HOST:PORT") +
-                    what.substr(what.find('/'))));
-      options.prints_errors_once = true;
-    }
     options.checks.push_back(*std::move(target));
   }
   const Result<void> good = refuse_flags_without_effect(arguments, options.checks);
