@@ -8,7 +8,6 @@
 
 #include "conclave/cli/args/help.h"
 #include "conclave/cli/args/line_wrap.h"
-#include "conclave/cli/exit_status.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/conclaved/flag_list.h"

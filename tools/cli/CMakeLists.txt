@@ -13,9 +13,8 @@ cli_folder(store cluster alarm.cc cluster.cc hash_agreement.cc member.cc snapsho
   snapshot_file.cc snapshot_restore.cc)
 cli_folder(store accounts accounts.cc)
 
-cli_folder(locks args account_requests.cc arguments.cc help.cc help_outline.cc input_rules.cc likely_mistakes.cc line_wrap.cc
-  member_requests.cc numbers.cc parse.cc password_copy.cc requests.cc secrets.cc settings.cc suggestions.cc
-  txn_script.cc)
+cli_folder(locks args arguments.cc help.cc help_outline.cc input_rules.cc likely_mistakes.cc line_wrap.cc
+  parse.cc password_copy.cc requests.cc secrets.cc settings.cc suggestions.cc txn_script.cc)
 cli_folder(locks verbs check_flags.cc context.cc recipe_rights.cc serving.cc verb_table.cc)
 cli_folder(locks completion completion.cc)
 cli_folder(locks turns queue_text.cc supervised.cc turn_queue.cc)
@@ -30,7 +29,7 @@ cli_folder(jobs registry discover.cc register.cc registry_text.cc override.cc)
 cli_folder(jobs bridges dns.cc mirror.cc render.cc catalog.cc fleetlock.cc pipe.cc xds.cc)
 cli_folder(jobs status hosts.cc silence.cc silence_text.cc status.cc)
 cli_folder(jobs console console.cc)
-cli_folder(jobs setup setup.cc setup_restore.cc)
+cli_folder(jobs setup setup.cc)
 
 # --database finds the hooks from the program's own folder, so that an install can be moved.
 file(RELATIVE_PATH installed_hooks ${CMAKE_INSTALL_FULL_BINDIR} ${CMAKE_INSTALL_FULL_DATADIR}/conclave/hooks)
@@ -41,11 +40,10 @@ file(MAKE_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 file(CREATE_LINK ${PROJECT_SOURCE_DIR}/hooks ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/hooks SYMBOLIC)
 
 conclave_room(cli
-  SOURCES ${sources} exit_status.cc
+  SOURCES ${sources}
   DEPENDS base api client session lock failover once registry semaphore rollout runner node mirror render dns xds http catalog fleetlock
           pipe inspect console setup tasks
   LIBRARIES Boost::program_options OpenSSL::Crypto)
-set_source_files_properties(exit_status.cc PROPERTIES UNITY_GROUP jobs)
 set_target_properties(conclave_cli PROPERTIES UNITY_BUILD_MODE GROUP)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_program(conclave SOURCES main.cc)

@@ -14,11 +14,11 @@
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/secrets.h"
 #include "conclave/cli/args/settings.h"
-#include "conclave/cli/exit_status.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/verb_table.h"
 #include "conclave/client/grpc/process_settings.h"
 #include "conclave/client/settings/variables.h"
+#include "conclave/runner/exit_status.h"
 #include "conclave/runner/guardian/notice.h"
 
 namespace {

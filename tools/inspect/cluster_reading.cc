@@ -346,27 +346,16 @@ void find_stale_endpoints(const EndpointResponses& responses, ClusterState& clus
   }
 }
 
-// Compares each member's revocations with the union of all members' lists. If no member reports a
-// list, the revocations are read from the role names, which only an administrator may list.
-void find_lacking_revocations(Client& client, const CallOptions& options,
-                              const EndpointResponses& responses, ClusterState& cluster) {
+// Compares each member's revocations with the union of all members' lists.
+void find_lacking_revocations(const EndpointResponses& responses, ClusterState& cluster) {
   std::vector<std::pair<MemberState*, tls::RevocationList>> lists;
   tls::RevocationList all;
   for (const auto& [endpoint, response] : responses) {
     const auto member = std::ranges::find(cluster.members, response.member_id, &MemberState::id);
     if (!response.status || member == cluster.members.end() || member->is_etcd) continue;
     const auto report = api::revocation_report_of(*response.status);
-    if (report && report->is_proxy) continue;
-    member->enforces_revocations = report.has_value();
-    lists.emplace_back(&*member,
-                       report ? tls::RevocationList(report->entries) : tls::RevocationList());
-    all.merge(lists.back().second);
-  }
-  const auto enforces = [](const auto& one) { return one.first->enforces_revocations; };
-  if (!lists.empty() && cluster.has_leader && std::ranges::none_of(lists, enforces)) {
-    if (const auto roles = client::call<api::RoleListCall>(client, {}, options)) {
-      for (const std::string& role : roles->roles()) all.add(role);
-    }
+    if (!report || report->is_proxy) continue;
+    all.merge(lists.emplace_back(&*member, tls::RevocationList(report->entries)).second);
   }
   for (const auto& [member, own] : lists)
     member->lacking_revocations = all.missing_from(own).size();
@@ -446,7 +435,7 @@ ClusterState read_cluster(Client& client, const ClusterState& before, const std:
   }
   find_stalled_etcd(client, before, options, responses, cluster);
   find_stale_endpoints(responses, cluster);
-  find_lacking_revocations(client, options, responses, cluster);
+  find_lacking_revocations(responses, cluster);
   measure_history(client, options, cluster);
   if (has_key_in_ca_file(client.options())) cluster.ca_file_with_key = client.options().tls.ca_file;
   cluster.certificate_warning = client::expiry_warning(client.options().tls.cert_file);

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "conclave/base/printing.h"
 #include "conclave/client/client.h"
 #include "conclave/client/member_errors.h"
 
@@ -42,15 +43,13 @@ struct MemberState {
   };
   std::optional<Split> split{};
   std::size_t lacking_revocations = 0;  // how many of the cluster's revocations the member lacks
-  bool enforces_revocations = true;     // false if the member is too old to check revocations
   std::string host_name{};  // empty if the member does not report it, as is `fingerprint`
   std::string fingerprint{};
 
   friend bool operator==(const MemberState&, const MemberState&) = default;
 };
 inline std::string_view name_of(MemberState::Role role) {
-  constexpr std::string_view kNames[] = {"leader", "follower", "learner", "unreachable", "unknown"};
-  return kNames[static_cast<std::size_t>(role)];
+  return enumerator_name(role);
 }
 
 struct ClusterState {

@@ -1,15 +1,12 @@
 #include "conclave/inspect/grants.h"
 
 #include <cstddef>
-#include <memory>
 #include <utility>
 
-#include <openssl/err.h>
-#include <openssl/pem.h>
-#include <openssl/x509.h>
-
+#include "conclave/base/os/file.h"
 #include "conclave/client/api_call.h"
 #include "conclave/machine/actions.h"
+#include "conclave/tls/common_name.h"
 
 namespace conclave::inspect {
 namespace {
@@ -18,25 +15,6 @@ constexpr std::size_t kOperationsInTxn = 100;  // a store takes 128 by default
 
 bool lacks_permission(const Error& error) {
   return error.reason == ErrorReason::missing_right;
-}
-
-// The last common name in a certificate, which a server takes for the user. Empty: it has none.
-std::string common_name_in(const std::string& file) {
-  const std::unique_ptr<BIO, decltype(&BIO_free)> input(BIO_new_file(file.c_str(), "r"), BIO_free);
-  const std::unique_ptr<X509, decltype(&X509_free)> certificate(
-      input ? PEM_read_bio_X509(input.get(), nullptr, nullptr, nullptr) : nullptr, X509_free);
-  std::string name;
-  const X509_NAME* subject = certificate ? X509_get_subject_name(certificate.get()) : nullptr;
-  for (int at = -1;
-       subject != nullptr && (at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) >= 0;) {
-    unsigned char* text = nullptr;
-    const int size =
-        ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
-    if (size >= 0) name.assign(text, text + size);
-    OPENSSL_free(text);
-  }
-  ERR_clear_error();
-  return name;
 }
 
 // Every user may ask for its own roles, and for their permissions.
@@ -99,7 +77,8 @@ Result<std::int64_t> probe_ranges(Client& client, const KeyRanges& ranges,
 
 std::string user_name_of(const Client& client) {
   const ClientOptions& options = client.options();
-  return options.user.empty() ? common_name_in(options.tls.cert_file) : options.user;
+  if (!options.user.empty() || options.tls.cert_file.empty()) return options.user;
+  return tls::common_name(read_file(options.tls.cert_file).value_or(""));
 }
 
 Result<Grants> read_grants(Client& client, const KeyRanges& tried, const CallOptions& options) {

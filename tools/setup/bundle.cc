@@ -1,11 +1,11 @@
 #include "conclave/setup/bundle.h"
 
 #include <algorithm>
-#include <array>
 #include <cstdlib>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
+#include "conclave/base/printing.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/saved_text.h"
 #include "conclave/base/text/split.h"
@@ -19,7 +19,6 @@ namespace conclave::setup {
 namespace {
 
 constexpr std::string_view kBundleFormat = "conclave bundle 1 ";
-constexpr std::array<std::string_view, 3> kKindNames{"member", "client", "administrator"};
 constexpr int kPortsOfMember = 3;
 
 // Trims each line, because a bundle that was copied from a terminal may have extra blanks.
@@ -137,7 +136,7 @@ Result<Site> Site::decode(std::string_view text) {
 
 std::string Bundle::encode() const {
   session::Fields fields = session::Fields::of(site.encode());
-  fields.set("kind", std::string(kKindNames.at(static_cast<std::size_t>(kind))));
+  fields.set("kind", std::string(enumerator_name(kind)));
   fields.set("name", name);
   fields.set("authority", certificates_of(authority));
   fields.set("certificate", own.certificate);
@@ -166,9 +165,9 @@ Result<Bundle> Bundle::decode(std::string_view bytes) {
   const session::Fields fields = session::Fields::of(rest);
   const Result<Site> site = Site::decode(rest);
   if (!site) return site.error();
-  const auto* const kind = std::ranges::find(kKindNames, fields.text("kind"));
-  if (kind == kKindNames.end()) return invalid("it is of an unknown kind");
-  Bundle bundle{static_cast<Kind>(kind - kKindNames.begin()),
+  const std::optional<Kind> kind = enumerator_named<Kind>(fields.text("kind"));
+  if (!kind) return invalid("it is of an unknown kind");
+  Bundle bundle{*kind,
                 fields.text("name"),
                 *site,
                 certificates_of(fields.text("authority")),

@@ -65,7 +65,7 @@ struct Site {
 
 // Everything that one host needs. It holds only values, and cannot name a path or a command.
 struct Bundle {
-  enum class Kind : std::uint8_t { member, client, administrator };
+  enum class Kind : std::uint8_t { member, client, administrator };  // bundles store these names
   Kind kind = Kind::client;
   std::string name{};
   Site site{};

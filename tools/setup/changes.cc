@@ -47,10 +47,6 @@ Result<void> write_fresh(const std::filesystem::path& fresh, const WriteFile& fi
   return {};
 }
 
-Result<void> sync_directory_of(const std::filesystem::path& path) {
-  return wal::PosixDisk().sync_directory(path.has_parent_path() ? path.parent_path() : ".");
-}
-
 bool has_link_to_replace(const WriteFile& file) {
   std::error_code absent;
   return file.replaces_link && std::filesystem::is_symlink(file.path, absent);

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/client/api_call.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/health/probe.h"
@@ -17,11 +18,11 @@ namespace {
 constexpr Duration kProbeTimeout = std::chrono::seconds(2);
 constexpr Duration kStartTime = std::chrono::seconds(20);
 
-Result<void> probe(const std::string& address, Duration patience = {}) {
+Result<void> probe(const std::string& address, Duration timeout = {}) {
   const Result<ProbeTarget> target = ProbeTarget::parse(address);
   const Result<Probe> made = target ? Probe::make(*target) : target.error();
   if (!made) return made.error();
-  for (const Instant end = BootClock::now() + patience;;) {
+  for (const Instant end = BootClock::now() + timeout;;) {
     Result<void> result = made->run(kProbeTimeout, {});
     if (result || BootClock::now() >= end) return result;
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
@@ -35,12 +36,9 @@ std::vector<std::string> closed_ports(const Site& site, Url (Member::*url)() con
     const std::string address = (member.*url)().address();
     const Result<void> open = probe("tcp://" + address);
     if (open) continue;
-    const std::string& why = open.error().message;
-    closed.push_back("the member " + member.name + " at " + address);
-    closed.back() +=
-        why.contains("refused")
-            ? " is not started yet, or a firewall rejects that port"
-            : " cannot be reached (" + why + "); check the address, and open that port";
+    closed.push_back(formatted(
+        "the member {} at {} is not started yet, or its address is wrong or its port blocked ({})",
+        member.name, address, open.error().message));
   }
   return closed;
 }
@@ -97,9 +95,9 @@ Result<void> try_member(const Bundle& bundle, std::time_t began) {
   const std::vector<std::string> closed = closed_ports(bundle.site, &Member::peer_url);
   for (const std::string& line : closed) tell(false, line);
   // A new cluster forms only once all members run, so wait only briefly if some are down.
-  const Duration patience = closed.empty() || bundle.site.has_changed ? kStartTime : kProbeTimeout;
+  const Duration timeout = closed.empty() || bundle.site.has_changed ? kStartTime : kProbeTimeout;
   if (leaves_majority(bundle.site, closed) &&
-      probe(own.metrics_url().text() + "/health", patience)) {
+      probe(own.metrics_url().text() + "/health", timeout)) {
     tell(false, "The member " + own.name + " is healthy.");
     return {};
   }
@@ -137,7 +135,7 @@ Result<void> try_client(const Bundle& bundle, const ClientOptions& options) {
     if (response) continue;
     if (response.error().code != Errc::permission_denied)
       return with_cause(response.error(), bundle.site);
-    return Error{Errc::permission_denied, bundle.name + " lacks the right " + right.text() +
+    return Error{Errc::permission_denied, bundle.name + " lacks the permission " + right.text() +
                                               "; repeat conclave setup client with its --for"};
   }
   // Contact every member, so that each sees the new certificate and stops warning of the old one.

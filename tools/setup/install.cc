@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstdlib>
 #include <iostream>
 #include <thread>
 #include <utility>
@@ -12,9 +11,9 @@
 #include <unistd.h>
 
 #include "conclave/base/os/file.h"
-#include "conclave/base/text/split.h"
 #include "conclave/client/api_call.h"
 #include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/hooks/hook_file.h"
 #include "conclave/runner/rollout/own_address.h"
 #include "conclave/session/queue.h"
 #include "conclave/setup/diagnosis.h"
@@ -24,13 +23,6 @@ namespace {
 
 bool is_there(const std::filesystem::path& path) {
   return ::access(path.c_str(), F_OK) == 0;
-}
-
-bool is_on_path(const char* program) {
-  const char* const path = std::getenv("PATH");  // NOLINT(concurrency-mt-unsafe): nobody changes it
-  return std::ranges::any_of(
-      split_at(path != nullptr ? path : "", ':'),
-      [&](std::string_view folder) { return is_there(std::filesystem::path(folder) / program); });
 }
 
 bool has_unit(const std::string& name) {
@@ -60,7 +52,7 @@ Result<void> find_missing_units(HostFacts& machine, bool needs_server) {
     machine.missing_units[place] = *std::move(text);
   }
   const bool has_server =
-      is_on_path("conclaved") &&
+      runner::why_cannot_start("conclaved").empty() &&
       (!is_there("/run/systemd/system") || has_unit("conclaved.service") || is_there(shipped));
   if (has_server || !needs_server) return {};
   return Error{Errc::io,
@@ -167,7 +159,7 @@ Result<HostFacts> gather_facts(const Bundle* bundle, const std::filesystem::path
       ::getpwnam(kServerUser) != nullptr;  // NOLINT(concurrency-mt-unsafe): one thread yet
   machine.has_client_group =
       ::getgrnam(kClientGroup) != nullptr;  // NOLINT(concurrency-mt-unsafe): one thread yet
-  machine.has_systemctl = machine.is_live() && is_on_path("systemctl");
+  machine.has_systemctl = machine.is_live() && runner::why_cannot_start("systemctl").empty();
   if (machine.has_systemctl) {
     if (Result<void> found = find_missing_units(machine, is_member); !found) return found.error();
     machine.is_server_enabled =

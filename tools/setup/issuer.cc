@@ -358,11 +358,6 @@ Result<Client> Issuer::connect() {
   return client;
 }
 
-Result<Client> Issuer::connect_if_running() {
-  if (std::ranges::any_of(site.members, is_open, &Member::client_url)) return connect();
-  return Error{Errc::unavailable, "the cluster does not answer"};
-}
-
 Result<Client> Issuer::connect_and_reconcile() {
   Result<Client> client = connect();
   if (!client) return client;

@@ -61,8 +61,6 @@ class Issuer {
   // Connects as the administrator, whose certificate is renewed first if it is unusable. If the
   // directory records no cluster, this uses --endpoints and any login from the flags.
   Result<Client> connect();
-  // Like connect(), but fails at once if no member's client port is open.
-  Result<Client> connect_if_running();
   Result<Client> connect_and_reconcile();
   // Updates `site` from the cluster's member list, and calls share_revocations().
   Result<void> reconcile(Client& client);

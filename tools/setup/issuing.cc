@@ -6,12 +6,14 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
+#include "conclave/base/printing.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/client/api_call.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/setup/changes.h"
+#include "conclave/setup/diagnosis.h"
 #include "conclave/setup/issuer.h"
 #include "conclave/setup/revoking.h"
 #include "conclave/setup/rights.h"
@@ -66,7 +68,9 @@ Result<std::vector<Right>> give_permissions(Issuer& issuer, Client& client, cons
 
 // Decides who the members are, for a directory that has a cluster already.
 Result<void> settle_members(Issuer& issuer, const std::vector<Member>& named, bool is_for_restore) {
-  Result<Client> client = issuer.connect_if_running();
+  Result<Client> client = Error{Errc::unavailable, "the cluster does not answer"};
+  if (std::ranges::any_of(issuer.site.members, is_open, &Member::client_url))
+    client = issuer.connect();
   if (client) {
     // Only warn on failure, because the new certificates may be what fixes the cluster.
     if (Result<void> done = issuer.reconcile(*client); !done)
@@ -127,7 +131,7 @@ Result<void> admit_client(Issuer& issuer, Client& client, const IssuingOptions& 
                   shell_word(former->key_namespace.value_or("")), shell_word(prefix));
     if (!wanted)
       return refusal(change + "; if you mean that, say with --for what it will run there");
-    remark("warning: with this bundle, " + change + "; it keeps its former rights");
+    remark("warning: with this bundle, " + change + "; it keeps its former permissions");
   }
   if (!prefix.empty() && (!former || !options.is_only_if_needed))
     tell(options.is_dry_run, "use the namespace " + prefix);
@@ -148,10 +152,11 @@ Result<void> admit_client(Issuer& issuer, Client& client, const IssuingOptions& 
       give_permissions(issuer, client, name, roles, wanted ? wanted(prefix) : std::vector<Right>());
   if (!rights) return rights.error();
   if (!roles && has_unrevoked_login(name, issuer.record, issuer.revocations)) {
-    remark(formatted(
-        "warning: the earlier certificates of {} are still valid, and have these rights too. If "
-        "that was another machine, repeat this command after: conclave setup revoke {}",
-        name, name));
+    remark(
+        formatted("warning: the earlier certificates of {} are still valid, and have these "
+                  "permissions too. If "
+                  "that was another machine, repeat this command after: conclave setup revoke {}",
+                  name, name));
   }
   return issuer.write_bundle(Bundle::Kind::client, name, *std::move(rights),
                              /*needs_new_key=*/false, key_namespace);
@@ -284,16 +289,15 @@ Result<std::vector<ListedCertificate>> list_certificates(const std::filesystem::
   if (!issuer) return issuer.error();
   if (Result<void> good = issuer->ensure_authority(/*is_new=*/false); !good) return good.error();
   std::vector<ListedCertificate> listed;
-  const auto add = [&](const std::string& name, const char* kind, const std::string& text) {
+  const auto add = [&](const std::string& name, std::string_view kind, const std::string& text) {
     if (text.empty()) return;
     listed.push_back({name, kind, tls::validity_of_chain(text), is_revoked(*issuer, text)});
   };
   add("ca.pem", "CA", signing_certificate(issuer->authority).value_or(""));
   add("root.pem", "administrator", text_of_file(issuer->directory / "root.pem").value_or(""));
   add("member.pem", "member", text_of_file(issuer->directory / "member.pem").value_or(""));
-  constexpr const char* kKinds[] = {"member", "client", "administrator"};
   for (const auto& [owner, text] : host_certificates(*issuer))
-    add(owner.second, kKinds[std::to_underlying(owner.first)], text);
+    add(owner.second, enumerator_name(owner.first), text);
   return listed;
 }
 

@@ -46,7 +46,7 @@ Result<void> set_up_administrator(const IssuingOptions& options);
 
 struct ListedCertificate {
   std::string name{};  // a host, or a file in the directory
-  std::string kind{};
+  std::string_view kind{};
   tls::Validity validity{};
   bool is_revoked = false;
 };

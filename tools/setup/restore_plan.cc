@@ -38,15 +38,8 @@ Result<server::NodeOptions> configured_member(const HostFacts& machine) {
   Result<std::vector<NamedUrls>> all = parse_named_urls(machine.server_setting("INITIAL_CLUSTER"));
   if (!all) return refusal(file + ": " + all.error().message);
   std::ranges::sort(*all, {}, &NamedUrls::name);
-  bool is_listed = all->empty();
-  for (const NamedUrls& each : *all) {
-    member.initial_cluster.push_back({each.name, url_texts(each.urls)});
-    if (each.name != member.name || !are_same_addresses(url_texts(each.urls), member.peer_urls))
-      continue;
-    is_listed = true;
-    member.peer_urls = url_texts(each.urls);  // the ids are computed from this spelling
-  }
-  if (!is_listed) return refusal("CONCLAVE_INITIAL_CLUSTER in " + file + " lacks this member");
+  if (!set_initial_cluster(member, *all))
+    return refusal("CONCLAVE_INITIAL_CLUSTER in " + file + " lacks this member");
   return member;
 }
 
@@ -142,6 +135,18 @@ std::vector<std::string> risks_of(std::time_t time, const RestoreTarget& target,
 }
 
 }  // namespace
+
+bool set_initial_cluster(server::NodeOptions& member, const std::vector<NamedUrls>& all) {
+  bool is_listed = all.empty();
+  for (const NamedUrls& each : all) {
+    const std::vector<std::string> urls = url_texts(each.urls);
+    member.initial_cluster.push_back({each.name, urls});
+    if (each.name != member.name || !are_same_addresses(urls, member.peer_urls)) continue;
+    is_listed = true;
+    member.peer_urls = urls;  // the ids are computed from this spelling
+  }
+  return is_listed;
+}
 
 std::string RestoreTarget::members() const {
   if (member.initial_cluster.empty()) return member.name + "=" + joined(member.peer_urls, ",");

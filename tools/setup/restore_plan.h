@@ -38,6 +38,8 @@ struct RestoreTarget {
   std::string members() const;
 };
 
+// Gives `member` its initial cluster. Returns false if `all` lists only other members.
+bool set_initial_cluster(server::NodeOptions& member, const std::vector<NamedUrls>& all);
 // Describes the restored member from `bundle`, or from the host's settings if `bundle` is null.
 // Fails with `refused` if the bundle or the settings cannot be used.
 Result<RestoreTarget> restore_target(const Bundle* bundle, const HostFacts& machine,

@@ -74,9 +74,7 @@ std::jthread follow_revocations(Client& client, const tls::Files& files, const s
       }
     }
     if (const auto all = gate.list(); !kept.empty() && all->entries() != saved.entries()) {
-      const std::filesystem::path fresh = kept.string() + ".new";
-      Result<void> done = write_synced(fresh, all->encode());
-      if (done) done = rename_over(fresh, kept);
+      const Result<void> done = replace_durably(kept, all->encode(), 0644);
       // The agent creates its directory after the first attempt, so a missing one is no error.
       if (!done && exists(kept.parent_path() / ".", unknown))
         warn("revocations cannot be saved: " + done.error().message);

@@ -93,7 +93,7 @@ Result<void> verify_members(Issuer& issuer, Client& client, const std::string& e
     cure = "Upgrade such a member, or name a copy of " + (issuer.directory / kCrlFile).string() +
            " in its --client-crl-file and --peer-crl-file and restart it. That file lacks the "
            "certificates of which the directory has no copy. Also copy the file revocations beside "
-           "the --trusted-ca-file of each bridge and console";
+           "the --trusted-ca-file of each adapter and console";
   }
   return refusal(
       formatted("not every member confirms the revocations: {}. {}", joined(faults, "; "), cure));
@@ -389,7 +389,8 @@ Result<void> check_revocation_holds(Issuer& issuer, Client& client, const std::s
   if (must_hold && unaware != responses->end()) {
     if (Result<void> written = write_crl(issuer); !written) return written;
     return refusal(formatted(
-        "the revoked keys of {} would get these rights too, because {}. Choose another name, or "
+        "the revoked keys of {} would get these permissions too, because {}. Choose another name, "
+        "or "
         "upgrade the members. If they have loaded {}, and that list has every certificate of {}, "
         "add --crl-installed",
         name, unaware->fault(issuer.revocations), (issuer.directory / kCrlFile).string(), name));

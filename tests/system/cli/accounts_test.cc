@@ -54,6 +54,13 @@ class AccountsTest : public CommandTest {
   }
 };
 
+TEST_F(AccountsTest, APasswordAfterTheNameMayHaveColons) {
+  ASSERT_EQ(as_root({"user", "add", "bob:a:b"}).status, 0);
+  EXPECT_EQ(as("bob:a:b", {"user", "get", "bob"}).status, 0);
+  EXPECT_EQ(as("bob:a", {"user", "get", "bob"}).status, 1);
+  EXPECT_EQ(as_root({"user", "delete", "bob"}).status, 0);
+}
+
 TEST_F(AccountsTest, ARecipeSaysWhichRightIsMissing) {
   EXPECT_EQ(as("ann:secret", {"lock", name_, "--", "sh", "-c", "exit 7"}).status, 7);
   const Ended refused = as("ann:secret", {"lock", "other", "--", "true"});

@@ -405,6 +405,6 @@ class Files(Servers):
         shown = b""
         while b"revision 9" not in shown:
             shown += os.read(terminal, 10_000)
-        self.assertRegex(shown, rb"exporting \[[# ]+\] \d+% of ")
+        self.assertRegex(shown, rb"exporting \[[#.]+\] \d+% of ")
         status = subprocess.run([CONCLAVE, "snapshot", "status", "-"], input=exported, capture_output=True, check=True)
         self.assertEqual((status.stdout[:11], status.stderr), (b"revision 9,", b""))

@@ -216,7 +216,7 @@ class Setup(SetupRig):
     def test_install_names_the_cause(self) -> None:
         self.make_site()
         self.run_line(". conclave-ca/admin.env; conclave role revoke-permission machine-app deploy/ --prefix")
-        self.assertIn("lacks the right", self.install("app", status=1))
+        self.assertIn("lacks the permission", self.install("app", status=1))
         self.run_line("conclave setup client app --for 'lock deploy' && conclave lock deploy -- true", machine="app")
         self.run_line(". conclave-ca/admin.env; conclave user delete app && conclave role delete machine-app")
         self.assertIn("permission denied", self.run_line("conclave lock deploy -- true", 1, "app"))

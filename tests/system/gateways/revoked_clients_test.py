@@ -164,7 +164,7 @@ class RevokedClients(Rig):
         self.start_listeners(["catalog", "xds"])
         self.await_served(["fleetlock", "catalog", "xds"])
         self.until("two warnings", lambda: (self.folder / "log").read_text().count("to bridge/etc/conclave/revocations") == 2)
-        self.assertIn("each bridge", self.shell("conclave setup revoke stolen", 1))
+        self.assertIn("each adapter", self.shell("conclave setup revoke stolen", 1))
         self.expect_only_the_good_key(["fleetlock"])
         self.shell("cp conclave-ca/revocations bridge/etc/conclave")
         self.expect_only_the_good_key(["catalog", "xds"])

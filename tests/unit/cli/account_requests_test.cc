@@ -1,9 +1,8 @@
-#include "conclave/cli/args/account_requests.h"
-
 #include <gtest/gtest.h>
 
 #include "conclave/cli/format/account_text.h"
 #include "conclave/cli/verbs/verb_table.h"
+#include "conclave/cli/args/requests.h"
 
 #include "tests/support/message_text.h"
 
@@ -47,12 +46,6 @@ TEST(AccountRequests, WhatIsRevokedIsSaid) {
   EXPECT_EQ(text({"a", "c"}), "Permission of range [a, c) is revoked from role dev\n");
   EXPECT_EQ(text({"a", "--from-key"}),
             "Permission of range [a, <open ended> is revoked from role dev\n");
-}
-
-TEST(AccountRequests, APasswordMayFollowTheName) {
-  EXPECT_EQ(split_name("ann").password, std::nullopt);
-  EXPECT_EQ(split_name("ann:a:b").name, "ann");
-  EXPECT_EQ(split_name("ann:a:b").password, "a:b");
 }
 
 }  // namespace

@@ -13,7 +13,7 @@
 #include "conclave/cli/args/line_wrap.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/requests.h"
-#include "conclave/cli/exit_status.h"
+#include "conclave/runner/exit_status.h"
 #include "conclave/cli/verbs/verb_table.h"
 
 namespace conclave::cli {

@@ -1,9 +1,8 @@
-#include "conclave/cli/args/member_requests.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "conclave/cli/verbs/verb_table.h"
+#include "conclave/cli/args/requests.h"
 
 namespace conclave::cli {
 namespace {

@@ -10,7 +10,6 @@
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/input_limits.h"
-#include "conclave/cli/args/account_requests.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/requests.h"
 #include "conclave/cli/format/account_text.h"
@@ -51,29 +50,6 @@ Request named(const Arguments& arguments) {
   return request;
 }
 
-struct PasswordFlags {
-  std::string user{};
-  std::optional<std::string> password{};  // nullopt if the password still has to be read
-  bool is_interactive = true;
-  bool has_no_password = false;
-};
-
-PasswordFlags user_add_flags(const Arguments& arguments) {
-  NamedPassword given = split_name(arguments.operands.at(0));
-  if (!given.password && arguments.has(kNewUserPasswordFlag)) {
-    given.password = arguments.get(kNewUserPasswordFlag);
-  }
-  return {.user = std::move(given.name),
-          .password = std::move(given.password),
-          .is_interactive = arguments.get(kPasswordInteractiveFlag),
-          .has_no_password = arguments.get(kNoPasswordFlag)};
-}
-
-PasswordFlags user_passwd_flags(const Arguments& arguments) {
-  return {.user = arguments.operands.at(0),
-          .is_interactive = arguments.get(kPasswordInteractiveFlag)};
-}
-
 // Reads the password from the terminal, twice in case of a typing error, or with
 // --interactive=false from the first line of standard input.
 Result<std::string> read_new_password(const std::string& user, bool is_interactive) {
@@ -103,28 +79,37 @@ Result<std::string> read_new_password(const std::string& user, bool is_interacti
   return usage_error("the passwords differ");
 }
 
-Result<std::string> new_password(const PasswordFlags& flags) {
-  if (flags.has_no_password) return std::string();
+Result<std::string> new_password(const Arguments& arguments, const std::string& user,
+                                 const std::optional<std::string>& given = {}) {
   Result<std::string> password =
-      flags.password ? *flags.password : read_new_password(flags.user, flags.is_interactive);
+      given ? *given : read_new_password(user, arguments.get(kPasswordInteractiveFlag));
   if (!password) return password;
   if (const Result<void> good = check_new_password(*password); !good) return good.error();
   return password;
 }
 
 int run_user_add(const Arguments& arguments) {
-  const PasswordFlags flags = user_add_flags(arguments);
-  if (flags.has_no_password && flags.password && !flags.password->empty())
-    return fail(usage_error("--no-password and a password exclude each other"));
-  if (arguments.has(kNewUserPasswordFlag) && flags.password != arguments.get(kNewUserPasswordFlag))
-    return fail(usage_error("NAME:PASSWORD and --new-user-password both give a password"));
-  const Result<std::string> password = new_password(flags);
-  if (!password) return fail(password.error());
+  const std::string& login = arguments.operands.at(0);
+  const std::string user = login.substr(0, login.find(':'));
+  std::optional<std::string> given;
+  if (user != login) given = login.substr(user.size() + 1);
+  if (arguments.has(kNewUserPasswordFlag)) {
+    if (given && given != arguments.get(kNewUserPasswordFlag))
+      return fail(usage_error("NAME:PASSWORD and --new-user-password both give a password"));
+    given = arguments.get(kNewUserPasswordFlag);
+  }
   AuthUserAddRequest request;
-  request.set_name(flags.user);
-  request.set_password(*password);
-  if (flags.has_no_password) request.mutable_options()->set_no_password(true);
-  return change<api::UserAddCall>(arguments, request, "User " + flags.user + " created\n");
+  request.set_name(user);
+  if (arguments.get(kNoPasswordFlag)) {
+    if (given && !given->empty())
+      return fail(usage_error("--no-password and a password exclude each other"));
+    request.mutable_options()->set_no_password(true);
+  } else {
+    const Result<std::string> password = new_password(arguments, user, given);
+    if (!password) return fail(password.error());
+    request.set_password(*password);
+  }
+  return change<api::UserAddCall>(arguments, request, "User " + user + " created\n");
 }
 
 // Whether the cluster refuses a login with the password that it has just accepted. No call of the
@@ -156,22 +141,20 @@ std::string refused_password_warning(const std::string& user) {
 }
 
 int run_user_passwd(const Arguments& arguments) {
-  const Result<std::string> password = new_password(user_passwd_flags(arguments));
+  const Result<std::string> password = new_password(arguments, arguments.operands.at(0));
   if (!password) return fail(password.error());
   auto request = named<AuthUserChangePasswordRequest>(arguments);
   request.set_password(*password);
-  const auto options = print_options(arguments);
-  if (!options) return fail(options.error());
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  const auto reply = call<api::UserChangePasswordCall>(*client, request);
-  if (!reply) return fail(reply.error());
-  Result<std::string> text = std::string("Password updated\n");
-  if (options->format != Format::simple) text = encoded(*options, *reply);
-  const int status = print(text);
-  if (refuses_new_password(client->options(), request))
-    say(refused_password_warning(request.name()));
-  return status;
+  return with_client(arguments, [&](Client& client, const PrintOptions& options) {
+    const auto reply = call<api::UserChangePasswordCall>(client, request);
+    if (!reply) return fail(reply.error());
+    Result<std::string> text = std::string("Password updated\n");
+    if (options.format != Format::simple) text = encoded(options, *reply);
+    const int status = print(text);
+    if (refuses_new_password(client.options(), request))
+      say(refused_password_warning(request.name()));
+    return status;
+  });
 }
 
 int run_user_delete(const Arguments& arguments) {
@@ -183,26 +166,24 @@ int run_user_delete(const Arguments& arguments) {
 int run_user_get(const Arguments& arguments) {
   const auto request = named<AuthUserGetRequest>(arguments);
   const bool in_detail = arguments.get(kDetailFlag);
-  const auto options = print_options(arguments);
-  if (!options) return fail(options.error());
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  const auto user = call<api::UserGetCall>(*client, request);
-  if (!user) return fail(user.error());
-  // With --detail, the simple format prints a paragraph for each role instead of the role list.
-  const bool has_paragraphs = in_detail && options->format == Format::simple;
-  int status = print(has_paragraphs ? "User: " + request.name() + "\n"
-                                    : formatted(*options, *user, request.name()));
-  for (const std::string& name : user->roles()) {
-    if (status != 0 || !in_detail) break;
-    AuthRoleGetRequest detail;
-    detail.set_role(name);
-    const auto role = call<api::RoleGetCall>(*client, detail);
-    Result<std::string> text = role ? formatted(*options, *role, name) : role.error();
-    if (text && has_paragraphs) text->insert(0, "\n");
-    status = print(text);
-  }
-  return status;
+  return with_client(arguments, [&](Client& client, const PrintOptions& options) {
+    const auto user = call<api::UserGetCall>(client, request);
+    if (!user) return fail(user.error());
+    // With --detail, the simple format prints a paragraph for each role instead of the role list.
+    const bool has_paragraphs = in_detail && options.format == Format::simple;
+    int status = print(has_paragraphs ? "User: " + request.name() + "\n"
+                                      : formatted(options, *user, request.name()));
+    for (const std::string& name : user->roles()) {
+      if (status != 0 || !in_detail) break;
+      AuthRoleGetRequest detail;
+      detail.set_role(name);
+      const auto role = call<api::RoleGetCall>(client, detail);
+      Result<std::string> text = role ? formatted(options, *role, name) : role.error();
+      if (text && has_paragraphs) text->insert(0, "\n");
+      status = print(text);
+    }
+    return status;
+  });
 }
 
 int run_user_list(const Arguments& arguments) {

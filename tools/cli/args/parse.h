@@ -36,6 +36,9 @@ class Arguments {
   std::chrono::milliseconds get(DurationFlag flag) const;
   std::string get(TextFlag flag) const { return value(flag).text; }
   std::vector<std::string> get(RepeatedFlag flag) const;
+  std::optional<std::string> if_given(TextFlag flag) const {
+    return has(flag) ? std::optional(get(flag)) : std::nullopt;
+  }
   std::string raw_text(FlagId flag) const;  // the value as typed, before cleaned_input()
   // The flag or the variable that gave the value, with its file and line if it has any.
   const std::string& origin(FlagId flag) const { return value(flag).origin; }

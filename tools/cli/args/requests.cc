@@ -2,8 +2,12 @@
 
 #include <utility>
 
+#include <absl/strings/ascii.h>
+
+#include "conclave/api/late_vote.h"
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/letter_case.h"
+#include "conclave/client/endpoint.h"
 
 namespace conclave::cli {
 namespace {
@@ -93,9 +97,27 @@ Result<void> set_sorting(const Arguments& arguments, RangeRequest& request) {
                      arguments.get(kSortByFlag) + "\"");
 }
 
+template <class Request>
+Result<void> add_peer_urls(const Arguments& arguments, Request& request) {
+  const std::vector<std::string> urls = arguments.list(kPeerUrlsFlag);
+  if (urls.empty()) {
+    return usage_error(
+        "--peer-urls is missing: where the others reach the member, as "
+        "http://10.0.0.4:2380");
+  }
+  for (const std::string& url : urls) {
+    const auto parsed = client::parse_endpoint(url);
+    if (!parsed || parsed->scheme == client::Endpoint::Scheme::none) {
+      return usage_error("--peer-urls takes URLs as http://10.0.0.4:2380, not \"" + url + "\"");
+    }
+    request.add_peerurls(url);
+  }
+  return {};
+}
+
 }  // namespace
 
-std::span<const Verb> kv_verbs() {
+VerbTable kv_verbs() {
   return kVerbs;
 }
 
@@ -168,6 +190,79 @@ Result<etcdserverpb::DeleteRangeRequest> delete_request(const Arguments& argumen
   request.set_key(range.key);
   request.set_range_end(range.range_end);
   request.set_prev_kv(arguments.get(kPrevKvFlag));
+  return request;
+}
+
+Result<etcdserverpb::AuthRoleGrantPermissionRequest> grant_permission_request(
+    const Arguments& arguments) {
+  const KeyRange range = key_range(arguments, 2);
+  const bool has_end = !range.range_end.empty() && range.range_end != std::string(1, '\0');
+  if (range.key.empty() && range.range_end.empty()) {
+    return usage_error("KEY is empty, so this would grant nothing; for all keys, add --prefix");
+  }
+  if (has_end && range.range_end <= range.key) {
+    return usage_error("RANGE_END does not come after KEY, so this would grant nothing");
+  }
+  etcdserverpb::AuthRoleGrantPermissionRequest request;
+  request.set_name(arguments.operands.at(0));
+  authpb::Permission& permission = *request.mutable_perm();
+  permission.set_key(range.key);
+  permission.set_range_end(range.range_end);
+  const std::string& type = arguments.operands.at(1);
+  authpb::Permission::Type parsed{};
+  if (!authpb::Permission::Type_Parse(absl::AsciiStrToUpper(type), &parsed))
+    return usage_error("TYPE is read, write or readwrite, not \"" + type + "\"");
+  permission.set_permtype(parsed);
+  return request;
+}
+
+Result<etcdserverpb::AuthRoleRevokePermissionRequest> revoke_permission_request(
+    const Arguments& arguments) {
+  const KeyRange range = key_range(arguments, 1);
+  etcdserverpb::AuthRoleRevokePermissionRequest request;
+  request.set_role(arguments.operands.at(0));
+  request.set_key(range.key);
+  request.set_range_end(range.range_end);
+  return request;
+}
+
+Result<std::uint64_t> member_operand(const Arguments& arguments) {
+  const std::string& text = arguments.operands.at(0);
+  const auto member = parse_member(text);
+  if (member) return *member;
+  return usage_error("ID is a member's hexadecimal id, as conclave member list prints it, not \"" +
+                     text + "\"");
+}
+
+Result<etcdserverpb::MemberListRequest> member_list_request(const Arguments& arguments) {
+  const auto linearizable = is_linearizable(arguments);
+  if (!linearizable) return linearizable.error();
+  etcdserverpb::MemberListRequest request;
+  request.set_linearizable(*linearizable);
+  return request;
+}
+
+Result<etcdserverpb::MemberAddRequest> member_add_request(const Arguments& arguments) {
+  const std::string& name = arguments.operands.at(0);
+  if (name.empty() || name.find_first_of("=,") != std::string::npos) {
+    return usage_error(
+        "NAME is what the member will be started with as --name, without = and commas, "
+        "not \"" +
+        name + "\"");
+  }
+  etcdserverpb::MemberAddRequest request;
+  if (auto added = add_peer_urls(arguments, request); !added) return added.error();
+  request.set_islearner(arguments.get(kLearnerFlag));
+  api::allow_late_vote(request);
+  return request;
+}
+
+Result<etcdserverpb::MemberUpdateRequest> member_update_request(const Arguments& arguments) {
+  const auto member = member_operand(arguments);
+  if (!member) return member.error();
+  etcdserverpb::MemberUpdateRequest request;
+  request.set_id(*member);
+  if (auto added = add_peer_urls(arguments, request); !added) return added.error();
   return request;
 }
 

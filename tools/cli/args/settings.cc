@@ -9,12 +9,10 @@
 namespace conclave::cli {
 namespace {
 
-// Members, snapshots and users belong to the whole cluster.
+// Of the cluster-wide verbs, only those that grant permissions with --for use the namespace.
 bool uses_namespace(const Arguments& arguments) {
-  const Verb& verb = *arguments.verb;
-  if (verb.name == "setup client") return true;
-  if (verb.name == "role grant-permission") return arguments.has(RepeatedFlag("for"));
-  return verb.job != "The cluster" && verb.job != "Users and permissions";
+  if (!arguments.verb->is_cluster_wide || arguments.verb->name == "setup client") return true;
+  return arguments.takes(kForFlag) && arguments.has(kForFlag);
 }
 
 Result<void> check_namespace(const Arguments& arguments) {

@@ -27,6 +27,7 @@ inline constexpr ListFlag kAlsoFlag{"also", ValueKind::exclusive_name};
 inline constexpr TextFlag kDestPasswordFileFlag{"dest-password-file", ValueKind::path};
 inline constexpr TextFlag kDestUserFlag{"dest-user", ValueKind::login};
 inline constexpr BooleanFlag kElectListenFlag{"listen"};
+inline constexpr RepeatedFlag kForFlag{"for"};
 inline constexpr TextFlag kGoNamingFlag{"go-naming", ValueKind::key_part};
 inline constexpr ListFlag kGroupsFlag{"groups", ValueKind::key_part};
 inline constexpr BooleanFlag kHistoryFlag{"history"};

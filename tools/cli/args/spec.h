@@ -128,6 +128,7 @@ struct Verb {
   const summary::Recipe* recipe = nullptr;
   int (*run)(const Arguments& arguments) = nullptr;  // returns the exit status
   std::string_view job{};                            // its heading in --help; set by all_verbs()
+  bool is_cluster_wide = false;  // members, snapshots and users have no namespace; set likewise
 };
 
 using VerbTable = std::span<const Verb>;

@@ -1,5 +1,4 @@
 #include <chrono>
-#include <span>
 #include <string>
 #include <string_view>
 #include <utility>

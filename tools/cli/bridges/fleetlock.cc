@@ -55,7 +55,7 @@ constexpr std::string_view kFleetLockDetails =
     "rollout's limits and windows apply, and `conclave rollout status` shows the hosts.\n"
     "\n"
     "  POST /v1/pre-reboot     takes a permit for the host\n"
-    "  POST /v1/steady-state   gives the permit back, if the host has one\n"
+    "  POST /v1/steady-state   releases the permit, if the host has one\n"
     "  GET /health, /metrics   report on this process\n"
     "\n"
     "A client whose base URL ends in /zone/NAME/ counts towards that zone's limit.\n"

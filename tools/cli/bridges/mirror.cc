@@ -1,6 +1,5 @@
 #include <filesystem>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 
@@ -51,17 +50,17 @@ Result<mirror::JobOptions> mirror_flags(const Arguments& arguments) {
     if (arguments.has(flag) && names_directory(to))
       return usage_error(dashed(flag) + " has no effect, because --to names a directory");
   }
-  const auto given = [&arguments](TextFlag flag) {
-    return arguments.has(flag) ? std::optional(arguments.get(flag)) : std::nullopt;
-  };
-  const auto access = FileAccess::parse(given(kOwnerFlag), given(kModeFlag));
+  const auto access =
+      FileAccess::parse(arguments.if_given(kOwnerFlag), arguments.if_given(kModeFlag));
   if (!access) return access.error();
-  if ((given(kOwnerFlag) || given(kModeFlag)) && !names_directory(to))
+  if ((arguments.has(kOwnerFlag) || arguments.has(kModeFlag)) && !names_directory(to))
     return usage_error("--owner and --mode have no effect, because --to names a cluster");
   const std::string& prefix = arguments.operands.at(0);
+  const std::string dest_prefix = arguments.if_given(kDestPrefixFlag).value_or(prefix);
   // An unset shell variable gives an empty prefix, and --replace would then wipe the destination.
-  const bool takes_all = !names_directory(to) && given(kDestPrefixFlag).value_or(prefix).empty();
-  if (takes_all && arguments.get(kReplaceFlag) && !(prefix.empty() && given(kDestPrefixFlag))) {
+  const bool takes_all = !names_directory(to) && dest_prefix.empty();
+  if (takes_all && arguments.get(kReplaceFlag) &&
+      !(prefix.empty() && arguments.has(kDestPrefixFlag))) {
     return usage_error(
         "the prefix is empty, so --replace would delete all other keys of the destination. If you "
         "mean that, " +
@@ -69,7 +68,7 @@ Result<mirror::JobOptions> mirror_flags(const Arguments& arguments) {
                                    : "run del --from-key '' there, and leave out --replace"));
   }
   return mirror::JobOptions{.copy = {.prefix = prefix,
-                                     .dest_prefix = given(kDestPrefixFlag).value_or(prefix),
+                                     .dest_prefix = dest_prefix,
                                      .timeout = arguments.get(kCommandTimeoutFlag),
                                      .once = arguments.get(kMirrorOnceFlag),
                                      .replaces = arguments.get(kReplaceFlag),

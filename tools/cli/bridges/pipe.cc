@@ -1,6 +1,5 @@
 #include <chrono>
 #include <functional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <utility>

@@ -1,5 +1,4 @@
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -27,16 +26,13 @@ constexpr BooleanFlag kRenderOnceFlag{"once"};
 constexpr BooleanFlag kShowFlag{"show"};
 
 Result<render::JobOptions> render_flags(const Arguments& arguments) {
-  const auto given = [&arguments](TextFlag flag) {
-    return arguments.has(flag) ? std::optional(arguments.get(flag)) : std::nullopt;
-  };
   if (arguments.operands.size() < 2) {
     return usage_error("render needs a file to write, after the template");
   }
   if (arguments.get(kMinFlag) < 0) return usage_error("--min must not be below 0");
   auto values = arguments.pairs(kSetFlag);
   if (!values) return values.error();
-  auto access = FileAccess::parse(given(kOwnerFlag), given(kModeFlag));
+  auto access = FileAccess::parse(arguments.if_given(kOwnerFlag), arguments.if_given(kModeFlag));
   if (!access) return access.error();
   if (arguments.has(kRenderPrefixFlag)) access = access->or_private();
   const auto selector = selector_of(arguments);
@@ -52,7 +48,7 @@ Result<render::JobOptions> render_flags(const Arguments& arguments) {
                             .source = {.services = arguments.list(kServiceFlag),
                                        .directory = std::move(directory),
                                        .selection = selector_text(*selector),
-                                       .prefix = given(kRenderPrefixFlag),
+                                       .prefix = arguments.if_given(kRenderPrefixFlag),
                                        .once = once},
                             .file = {.path = path,
                                      .access = *access,
@@ -98,7 +94,7 @@ constexpr Flag kRenderFlags[] = {
               "repeated, all must pass"}},
     {kCheckInstalledFlag,
      {.help = "like --check, but runs once the new FILE is in place; if it fails, the old FILE is "
-              "put back"}},
+              "restored"}},
     {kRenderExecFlag, {.help = "shell line to run at the start and when the file has changed"}},
     {kRenderExecTimeoutFlag,
      {.fallback = "1m",
@@ -179,24 +175,23 @@ constexpr std::string_view kRenderDetails =
     "arguments that check the file, reload the gateway and confirm that. If --exec exits with "
     "status 118 for a refused reload, render backs off for up to 5 minutes.";
 
+constexpr Verb kRenderVerbs[] = {
+    {.name = "render",
+     .operands = "TEMPLATE FILE",
+     .checks_last_operand = true,
+     .operand_kinds = {ValueKind::path, ValueKind::path},
+     .summary = "keep a configuration file up to date with services or keys",
+     .details = kRenderDetails,
+     .example = "  conclave render nginx-upstreams /etc/nginx/conf.d/upstreams.conf \\\n"
+                "    --service web --exec ./reload\n"
+                "  conclave render limits.tmpl /etc/app/limits --prefix config/app/ --min 1\n"
+                "  conclave render nginx --show",
+     .flags = kRenderFlags,
+     .run = run_render},
+};
+
 }  // namespace
 
-std::span<const Verb> render_verbs() {
-  static const Verb verbs[] = {
-      {.name = "render",
-       .operands = "TEMPLATE FILE",
-       .checks_last_operand = true,
-       .operand_kinds = {ValueKind::path, ValueKind::path},
-       .summary = "keep a configuration file up to date with services or keys",
-       .details = kRenderDetails,
-       .example = "  conclave render nginx-upstreams /etc/nginx/conf.d/upstreams.conf \\\n"
-                  "    --service web --exec ./reload\n"
-                  "  conclave render limits.tmpl /etc/app/limits --prefix config/app/ --min 1\n"
-                  "  conclave render nginx --show",
-       .flags = kRenderFlags,
-       .run = run_render},
-  };
-  return verbs;
-}
+extern constexpr VerbTable kRenderTable = kRenderVerbs;
 
 }  // namespace conclave::cli

@@ -79,7 +79,7 @@ Result<std::vector<HostPort>> bridge_addresses(const Arguments& arguments) {
     const Result<Url> url = parse_url("http://" + address);
     if (!url || url->port == 0 || is_wildcard_host(url->host)) {
       return usage_error(
-          "--bootstrap needs the address at which clients reach the bridge as --listen, "
+          "--bootstrap needs the address at which clients reach the adapter as --listen, "
           "not " +
           address);
     }

@@ -1,4 +1,3 @@
-#include <span>
 #include <string_view>
 
 #include "conclave/cli/verbs/api_calls.h"

@@ -1,12 +1,11 @@
 #include <algorithm>
 #include <cstdio>
 #include <functional>
-#include <span>
 #include <string_view>
 
 #include "conclave/cli/cluster/endpoints.h"
 #include "conclave/cli/cluster/hash_agreement.h"
-#include "conclave/cli/exit_status.h"
+#include "conclave/runner/exit_status.h"
 
 namespace conclave::cli {
 namespace {
@@ -17,7 +16,10 @@ using MemberLinks = std::vector<MemberLink>;
 constexpr NumberFlag kHashRevFlag{"rev"};
 
 // Connects, and calls `ask` with the endpoints that the flags name. Returns its exit status.
-int ask_endpoints(const Arguments& arguments, const std::function<int(MemberLinks&)>& ask) {
+int ask_endpoints(const Arguments& arguments,
+                  const std::function<int(MemberLinks&, const PrintOptions&)>& ask) {
+  const auto printing = print_options(arguments);
+  if (!printing) return fail(printing.error());
   // The links have their own connections, so connect() would wrongly warn that no member responds.
   auto options = client_options(arguments);
   if (!options) return fail(options.error());
@@ -31,7 +33,7 @@ int ask_endpoints(const Arguments& arguments, const std::function<int(MemberLink
     say(address.name + " is asked at " + link.endpoint() + ", because another server answers at " +
         address.url + "; set its --advertise-client-urls to an address of its own");
   }
-  return ask(*links);
+  return ask(*links, *printing);
 }
 
 struct Revisions {
@@ -79,9 +81,7 @@ int failed_to(const char* what, const std::string& endpoint, const Error& error)
 }
 
 int run_endpoint_status(const Arguments& arguments) {
-  const auto options = print_options(arguments);
-  if (!options) return fail(options.error());
-  return ask_endpoints(arguments, [&](MemberLinks& links) {
+  return ask_endpoints(arguments, [&](MemberLinks& links, const PrintOptions& options) {
     std::vector<EndpointStatus> all;
     int last_failure = 0;
     for (MemberLink& link : links) {
@@ -90,15 +90,13 @@ int run_endpoint_status(const Arguments& arguments) {
       if (reply) all.push_back({endpoint, *reply});
       if (!reply) last_failure = failed_to("get the status of", endpoint, reply.error());
     }
-    const int printed = print(formatted(*options, all));
+    const int printed = print(formatted(options, all));
     return printed != 0 ? printed : last_failure;
   });
 }
 
 int run_endpoint_health(const Arguments& arguments) {
-  const auto options = print_options(arguments);
-  if (!options) return fail(options.error());
-  return ask_endpoints(arguments, [&](MemberLinks& links) {
+  return ask_endpoints(arguments, [&](MemberLinks& links, const PrintOptions& options) {
     std::vector<EndpointHealth> all;
     int last_failure = 0;
     for (MemberLink& link : links) {
@@ -111,7 +109,7 @@ int run_endpoint_health(const Arguments& arguments) {
       all.push_back({endpoint, healthy.has_value(), took, healthy ? "" : healthy.error().message});
       if (!healthy) last_failure = static_cast<int>(status_of(healthy.error().code));
     }
-    const int printed = print(formatted(*options, all));
+    const int printed = print(formatted(options, all));
     if (last_failure != 0)
       fail({Errc::refused, "unhealthy cluster", ErrorReason::cluster_unhealthy});
     return printed != 0 ? printed : last_failure;
@@ -119,10 +117,8 @@ int run_endpoint_health(const Arguments& arguments) {
 }
 
 int run_endpoint_hashkv(const Arguments& arguments) {
-  const auto options = print_options(arguments);
-  if (!options) return fail(options.error());
   const std::int64_t asked = arguments.get(kHashRevFlag);
-  return ask_endpoints(arguments, [&](MemberLinks& links) {
+  return ask_endpoints(arguments, [&](MemberLinks& links, const PrintOptions& options) {
     const Revisions revisions = asked > 0 ? Revisions{asked, ""} : common_revision(links);
     etcdserverpb::HashKVRequest request;
     request.set_revision(revisions.common);
@@ -134,7 +130,7 @@ int run_endpoint_hashkv(const Arguments& arguments) {
       if (reply) all.push_back({endpoint, *reply});
       if (!reply) last_failure = failed_to("get the hash of", endpoint, reply.error());
     }
-    const int printed = print(formatted(*options, all));
+    const int printed = print(formatted(options, all));
     if (const auto differ = disagreement(all)) return fail(*differ);
     if (revisions.empty.empty()) return printed != 0 ? printed : last_failure;
     return fail({Errc::refused,
@@ -144,7 +140,7 @@ int run_endpoint_hashkv(const Arguments& arguments) {
 }
 
 int run_defrag(const Arguments& arguments) {
-  return ask_endpoints(arguments, [](MemberLinks& links) {
+  return ask_endpoints(arguments, [](MemberLinks& links, const PrintOptions&) {
     int last_failure = 0;
     for (MemberLink& link : links) {
       const std::string& endpoint = link.address().url;

@@ -1,13 +1,11 @@
 #include <cstdio>
 #include <optional>
-#include <span>
 #include <string_view>
 #include <utility>
 
 #include <unistd.h>
 
 #include "conclave/base/bytes.h"
-#include "conclave/cli/args/member_requests.h"
 #include "conclave/cli/args/requests.h"
 #include "conclave/cli/cluster/endpoints.h"
 
@@ -66,23 +64,21 @@ int run_member_list(const Arguments& arguments) {
 int run_member_add(const Arguments& arguments) {
   const auto request = member_add_request(arguments);
   if (!request) return fail(request.error());
-  const auto options = print_options(arguments);
-  if (!options) return fail(options.error());
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  const auto reply = call<api::MemberAddCall>(*client, *request);
-  if (!reply) return fail(with_advice(reply.error()));
-  const std::string& name = arguments.operands.at(0);
-  const int printed = print(formatted(*options, *reply, name));
-  if (printed != 0 || options->format != Format::simple) return printed;
-  // On stderr: scripts read standard output, which has the same text as etcdctl's.
-  std::fprintf(stderr,
-               "\nStart it with these flags and addresses and a data directory of its own:\n%s\n",
-               start_flags(name, *reply).c_str());
-  if (const std::string peers = nameless_peers(*reply); !peers.empty()) {
-    std::fprintf(stderr, "Not started yet, put the name before the = of: %s\n", peers.c_str());
-  }
-  return 0;
+  return with_client(arguments, [&](Client& client, const PrintOptions& options) {
+    const auto reply = call<api::MemberAddCall>(client, *request);
+    if (!reply) return fail(with_advice(reply.error()));
+    const std::string& name = arguments.operands.at(0);
+    const int printed = print(formatted(options, *reply, name));
+    if (printed != 0 || options.format != Format::simple) return printed;
+    // On stderr: scripts read standard output, which has the same text as etcdctl's.
+    std::fprintf(stderr,
+                 "\nStart it with these flags and addresses and a data directory of its own:\n%s\n",
+                 start_flags(name, *reply).c_str());
+    if (const std::string peers = nameless_peers(*reply); !peers.empty()) {
+      std::fprintf(stderr, "Not started yet, put the name before the = of: %s\n", peers.c_str());
+    }
+    return 0;
+  });
 }
 
 int run_member_remove(const Arguments& arguments) {
@@ -136,26 +132,24 @@ Result<LeadingMember> find_leader(Client& client, const Arguments& arguments) {
 int run_move_leader(const Arguments& arguments) {
   const auto target = member_operand(arguments);
   if (!target) return fail(target.error());
-  const auto options = print_options(arguments);
-  if (!options) return fail(options.error());
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  auto leader = find_leader(*client, arguments);
-  if (!leader) return fail(leader.error());
-  etcdserverpb::MoveLeaderRequest request;
-  request.set_targetid(*target);
-  const auto reply = leader->link.call<api::MoveLeaderCall>(request, CallKind::write);
-  if (!reply) {
-    Error error = of_store(reply.error());
-    if (error.reason == ErrorReason::not_a_voter) {
-      error.message +=
-          ": " + hex(*target) + " is not the id of a voting member; see conclave member list";
-    } else if (error.code == Errc::unknown_outcome) {
-      error.message += "; conclave endpoint status shows who leads now";
+  return with_client(arguments, [&](Client& client, const PrintOptions& options) {
+    auto leader = find_leader(client, arguments);
+    if (!leader) return fail(leader.error());
+    etcdserverpb::MoveLeaderRequest request;
+    request.set_targetid(*target);
+    const auto reply = leader->link.call<api::MoveLeaderCall>(request, CallKind::write);
+    if (!reply) {
+      Error error = of_store(reply.error());
+      if (error.reason == ErrorReason::not_a_voter) {
+        error.message +=
+            ": " + hex(*target) + " is not the id of a voting member; see conclave member list";
+      } else if (error.code == Errc::unknown_outcome) {
+        error.message += "; conclave endpoint status shows who leads now";
+      }
+      return fail(error);
     }
-    return fail(error);
-  }
-  return print(formatted(*options, LeaderMove{leader->member, *target, *reply}));
+    return print(formatted(options, LeaderMove{leader->member, *target, *reply}));
+  });
 }
 
 constexpr Flag kPeerUrlsRow{

@@ -2,7 +2,6 @@
 #include <cstdint>
 #include <cstdio>
 #include <optional>
-#include <span>
 #include <stop_token>
 #include <string_view>
 #include <utility>

@@ -2,7 +2,6 @@
 
 #include <cerrno>
 #include <cstdio>
-#include <filesystem>
 #include <system_error>
 #include <utility>
 
@@ -136,12 +135,7 @@ Result<void> SnapshotFile::commit() {
   }
   if (!rename_part()) return failed("rename " + part_ + " to", path_);
   file_.reset();
-  // The new name is durable only once the directory has been synced.
-  std::string folder = std::filesystem::path(path_).parent_path().string();
-  if (folder.empty()) folder = ".";
-  const UniqueFd directory(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!directory.valid() || ::fsync(directory.get()) != 0) return failed("sync", folder);
-  return {};
+  return sync_directory_of(path_);
 }
 
 bool SnapshotFile::is_standard_output() const {

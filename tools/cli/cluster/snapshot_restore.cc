@@ -6,25 +6,25 @@
 #include <ctime>
 #include <functional>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "conclave/base/bytes.h"
-#include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/url.h"
 #include "conclave/cli/cluster/snapshot_file.h"
 #include "conclave/cli/format/fields.h"
 #include "conclave/cli/format/json_value.h"
+#include "conclave/cli/format/progress_bar.h"
 #include "conclave/cli/format/table.h"
 #include "conclave/cli/format/terminal_line.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/node/restore.h"
 #include "conclave/runner/supervisor/signals.h"
+#include "conclave/setup/restore_plan.h"
 
 namespace conclave::cli {
 namespace {
@@ -58,11 +58,6 @@ struct RestoreFlags {
   server::FirstRevision first;
 };
 
-struct ExportFlags {
-  SnapshotFlags snapshot;
-  std::string target;
-};
-
 Result<std::string> show(const SnapshotFlags& flags, const SnapshotSummary& summary) {
   const std::string& format = flags.format;
   const auto number = [](auto value) { return std::to_string(value); };
@@ -87,9 +82,8 @@ Result<std::string> show(const SnapshotFlags& flags, const SnapshotSummary& summ
   if (format != "simple") {
     return usage_error("--write-out " + format + " does not go with this command");
   }
-  return formatted("revision {}, {} records, {} leases, {} bytes, checksum {}\n",
-                   number(summary.revision), number(summary.records), number(summary.leases),
-                   number(summary.bytes), hex(summary.checksum));
+  return formatted("revision {}, {} records, {} leases, {} bytes, checksum {}\n", summary.revision,
+                   summary.records, summary.leases, summary.bytes, hex(summary.checksum));
 }
 
 Error wrong_flag(FlagId flag, const std::string& what) {
@@ -108,15 +102,7 @@ Result<server::NodeOptions> member_of(const Arguments& arguments) {
   options.peer_urls = url_texts(*urls);
   const auto named = parse_named_urls(arguments.get(kInitialClusterFlag));
   if (!named) return wrong_flag(kInitialClusterFlag, named.error().message);
-  bool names_this_one = named->empty();
-  for (const NamedUrls& each : *named) {
-    options.initial_cluster.push_back({each.name, url_texts(each.urls)});
-    if (each.name == options.name && are_same_addresses(url_texts(each.urls), options.peer_urls)) {
-      names_this_one = true;
-      options.peer_urls = url_texts(each.urls);  // the ids are computed from this spelling
-    }
-  }
-  if (!names_this_one) {
+  if (!setup::set_initial_cluster(options, *named)) {
     return wrong_flag(kInitialClusterFlag, "does not name this member, --name " + options.name +
                                                ", with its --initial-advertise-peer-urls");
   }
@@ -166,44 +152,13 @@ Result<RestoreFlags> restore_flags(const Arguments& arguments) {
   return flags;
 }
 
-Result<ExportFlags> export_flags(const Arguments& arguments) {
-  ExportFlags flags{snapshot_flags(arguments), arguments.get(kToEtcdFlag)};
-  if (flags.target.empty()) return wrong_flag(kToEtcdFlag, "must name the file to write");
-  return flags;
+// Describes how far a pass over a file has come. `total_bytes` is 0 if unknown.
+std::string progress_text(std::string_view step, std::uint64_t bytes, std::uint64_t total_bytes) {
+  if (total_bytes == 0) return formatted("{} {}", step, human_size(bytes));
+  const auto percent = static_cast<std::int64_t>(std::min(bytes, total_bytes) * 100 / total_bytes);
+  const std::string bar = Progress{.done = percent, .total = 100}.bar(/*width=*/25);
+  return formatted("{} {}{}% of {}", step, bar, percent, human_size(total_bytes));
 }
-
-// Shows in a terminal how far a long pass over a file has come.
-class ProgressBar {
- public:
-  // Cheap enough for every page. `total_bytes` is 0 if unknown.
-  void show(std::string_view step, std::uint64_t bytes, std::uint64_t total_bytes) {
-    const auto now = std::chrono::steady_clock::now();
-    if (step == step_ && now - drawn_ < kRedrawInterval) return;
-    step_ = step;
-    drawn_ = now;
-    std::string line = step_ + " ";
-    if (total_bytes == 0) {
-      line += human_size(bytes);
-    } else {
-      const std::uint64_t percent = std::min(bytes, total_bytes) * 100 / total_bytes;
-      const std::uint64_t filled = percent * kBarColumns / 100;
-      line += formatted("[{}{}] {}% of {}", std::string(filled, '#'),
-                        std::string(kBarColumns - filled, ' '), percent, human_size(total_bytes));
-    }
-    line_.show(line);
-  }
-
-  // Erases the progress bar. Call this before printing anything else.
-  void clear() { line_.clear(); }
-
- private:
-  static constexpr std::chrono::milliseconds kRedrawInterval{100};
-  static constexpr std::uint64_t kBarColumns = 25;
-
-  TerminalLine line_;
-  std::string step_;
-  std::chrono::steady_clock::time_point drawn_;
-};
 
 using SnapshotWork = std::function<Result<SnapshotSummary>(const std::string& file,
                                                            const server::ReadOptions& reading)>;
@@ -218,10 +173,18 @@ Result<std::string> work_on_snapshot(const SnapshotFlags& flags, const SnapshotW
   (void)std::signal(SIGXFSZ, SIG_IGN);
   const Signals signals(false);
   StopOnSignal stop(signals, timeout);
-  ProgressBar bar;
+  TerminalLine bar;
   server::ReadOptions reading = flags.reading;
   reading.stop = stop.token();
-  reading.on_progress = std::bind_front(&ProgressBar::show, &bar);
+  // This is called for every page, so redraw only for a new step or after a while.
+  reading.on_progress = [&bar, shown = std::string(), due = Instant()](
+                            std::string_view step, std::uint64_t bytes,
+                            std::uint64_t total_bytes) mutable {
+    if (step == shown && BootClock::now() < due) return;
+    shown = step;
+    due = BootClock::now() + std::chrono::milliseconds(100);
+    bar.show(progress_text(step, bytes, total_bytes));
+  };
   const Result<SnapshotSummary> summary = work(flags.file, reading);
   bar.clear();
   const std::optional<int> signal = stop.finish();
@@ -248,12 +211,12 @@ int run_snapshot_restore(const Arguments& arguments) {
 }
 
 int run_snapshot_export(const Arguments& arguments) {
-  const Result<ExportFlags> flags = export_flags(arguments);
-  if (!flags) return fail(flags.error());
+  const std::string target = arguments.get(kToEtcdFlag);
+  if (target.empty()) return fail(wrong_flag(kToEtcdFlag, "must name the file to write"));
   bool fills_standard_output = false;
   const auto write_file = [&](const std::string& file,
                               const server::ReadOptions& reading) -> Result<SnapshotSummary> {
-    Result<SnapshotFile> out = SnapshotFile::create(flags->target, SnapshotFile::Existing::keep);
+    Result<SnapshotFile> out = SnapshotFile::create(target, SnapshotFile::Existing::keep);
     if (!out) return out.error();
     fills_standard_output = out->is_standard_output();
     Result<SnapshotSummary> summary = server::export_snapshot(
@@ -264,7 +227,7 @@ int run_snapshot_export(const Arguments& arguments) {
     return summary;
   };
   const Result<std::string> text =
-      work_on_snapshot(flags->snapshot, write_file, SnapshotFile::timeout_for(flags->target));
+      work_on_snapshot(snapshot_flags(arguments), write_file, SnapshotFile::timeout_for(target));
   if (!text || !fills_standard_output) return print(text);
   std::fputs(text->c_str(), stderr);
   return 0;

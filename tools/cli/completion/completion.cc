@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/printing.h"
 #include "conclave/cli/args/secrets.h"
 #include "conclave/cli/args/settings.h"
 #include "conclave/cli/args/spec.h"
@@ -234,13 +235,6 @@ Completions completions_of(const TypedLine& line, std::span<const Verb> verbs) {
   return next;
 }
 
-std::optional<Shell> shell_named(std::string_view name) {
-  if (name == "bash") return Shell::bash;
-  if (name == "zsh") return Shell::zsh;
-  if (name == "fish") return Shell::fish;
-  return std::nullopt;
-}
-
 // Returns one line per matching completion. bash inserts the line verbatim, so it gets the escaped
 // rest of the word. zsh and fish do their own quoting, and get the word, a tab and a description.
 std::string answer_for(Shell shell, const TypedLine& line,
@@ -314,7 +308,7 @@ int answer_shell(const Arguments& arguments, Shell shell) {
 
 int run_completion(const Arguments& arguments) {
   const std::string& name = arguments.operands[0];
-  const std::optional<Shell> shell = shell_named(name);
+  const std::optional<Shell> shell = enumerator_named<Shell>(name);
   if (!shell) return fail(usage_error("SHELL is bash, zsh or fish, not " + name));
   if (arguments.get(kAnswerFlag)) return answer_shell(arguments, *shell);
   return print(std::string(shell == Shell::bash  ? kBashScript

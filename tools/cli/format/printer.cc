@@ -1,9 +1,9 @@
 #include "conclave/cli/format/printer.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
+#include "conclave/base/printing.h"
 #include "conclave/base/text/base64.h"
 #include "conclave/base/text/format.h"
 #include "conclave/cli/format/fields.h"
@@ -14,10 +14,6 @@ namespace conclave::cli {
 namespace {
 
 using namespace etcdserverpb;  // NOLINT: a file of printers of this package's messages
-
-// In the order of Format.
-constexpr std::array<std::string_view, 5> kFormatNames{"simple", "json", "fields", "table",
-                                                       "protobuf"};
 
 std::string kv_lines(const PrintOptions& options, const mvccpb::KeyValue& kv) {
   const auto line = [&](const std::string& bytes) {
@@ -49,13 +45,13 @@ Result<PrintOptions> with_format(std::string_view name, PrintOptions options) {
   if (options.value_only && name != "simple") {
     return Error{Errc::invalid_argument, "--print-value-only goes with --write-out simple only"};
   }
-  const auto* const found = std::ranges::find(kFormatNames, name);
-  if (found == kFormatNames.end()) {
+  const std::optional<Format> format = enumerator_named<Format>(name);
+  if (!format) {
     return Error{Errc::invalid_argument,
                  "--write-out takes simple, json, fields, table or protobuf, not \"" +
                      std::string(name) + "\""};
   }
-  options.format = static_cast<Format>(found - kFormatNames.begin());
+  options.format = *format;
   return options;
 }
 
@@ -64,7 +60,7 @@ Error unsupported(const PrintOptions& options) {
     return {Errc::invalid_argument,
             "--write-out table goes with endpoint, member and snapshot commands and move-leader"};
   }
-  const std::string name(kFormatNames.at(static_cast<std::size_t>(options.format)));
+  const std::string name(enumerator_name(options.format));
   return {Errc::invalid_argument, "--write-out " + name + " does not go with this command"};
 }
 

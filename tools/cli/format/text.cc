@@ -1,9 +1,7 @@
 #include "conclave/cli/format/text.h"
 
 #include <algorithm>
-#include <array>
 #include <cmath>
-#include <cstdio>
 #include <utility>
 
 #include "conclave/base/text/format.h"
@@ -58,9 +56,7 @@ std::string human_size(std::uint64_t bytes) {
     ++unit;
   }
   value = std::floor(value * 10 + 0.5) / 10;
-  std::array<char, 64> text{};
-  std::snprintf(text.data(), text.size(), "%.*f %s", value < 10 ? 1 : 0, value, units[unit]);
-  return text.data();
+  return formatted("{:.{}f} {}", value, value < 10 ? 1 : 0, units[unit]);
 }
 
 std::string with_detail(std::string line, const std::string& detail) {

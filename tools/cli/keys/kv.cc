@@ -1,6 +1,5 @@
 #include <algorithm>
 #include <iostream>
-#include <span>
 #include <string>
 #include <string_view>
 
@@ -88,7 +87,7 @@ constexpr Verb kCompactionVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> kv_and_txn_verbs() {
+VerbTable kv_and_txn_verbs() {
   // put, get and del are described in requests.cc, because transaction scripts use their flags too.
   const auto row = [](std::string_view name, int (*run)(const Arguments&)) {
     Verb verb = *std::ranges::find(kv_verbs(), name, &Verb::name);

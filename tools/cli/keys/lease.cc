@@ -1,11 +1,10 @@
 #include <chrono>
 #include <cstdio>
 #include <optional>
-#include <span>
 
-#include "conclave/cli/exit_status.h"
 #include "conclave/cli/verbs/api_calls.h"
 #include "conclave/client/keep_alive.h"
+#include "conclave/runner/exit_status.h"
 
 namespace conclave::cli {
 namespace {
@@ -63,21 +62,19 @@ int run_lease_list(const Arguments& arguments) {
 int run_lease_keep_alive(const Arguments& arguments) {
   const auto lease = lease_operand(arguments);
   if (!lease) return fail(lease.error());
-  const auto options = print_options(arguments);
-  if (!options) return fail(options.error());
-  auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  const bool once = arguments.get(kKeepAliveOnceFlag);
-  std::optional<int> status;  // the exit status from printing the last renewal
-  const Result<void> kept = client::keep_alive(
-      *client, *lease, arguments.get(kCommandTimeoutFlag), [&](const Renewal& renewal) {
-        status = print(formatted(*options, reply_of(*lease, renewal)));
-        return status == 0 && !once;
-      });
-  if (kept) return status.value_or(0);
-  if (kept.error().code != Errc::not_found || !status) return fail(of_store(kept.error()));
-  std::printf("lease %016lx expired or revoked.\n", static_cast<unsigned long>(*lease));
-  return static_cast<int>(ExitStatus::success);
+  return with_client(arguments, [&](Client& client, const PrintOptions& options) {
+    const bool once = arguments.get(kKeepAliveOnceFlag);
+    std::optional<int> status;  // the exit status from printing the last renewal
+    const Result<void> kept = client::keep_alive(
+        client, *lease, arguments.get(kCommandTimeoutFlag), [&](const Renewal& renewal) {
+          status = print(formatted(options, reply_of(*lease, renewal)));
+          return status == 0 && !once;
+        });
+    if (kept) return status.value_or(0);
+    if (kept.error().code != Errc::not_found || !status) return fail(of_store(kept.error()));
+    std::printf("lease %016lx expired or revoked.\n", static_cast<unsigned long>(*lease));
+    return static_cast<int>(ExitStatus::success);
+  });
 }
 
 constexpr Flag kTimeToLiveFlags[] = {{kKeysFlag, {.help = "also list its keys"}}};

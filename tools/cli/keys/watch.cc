@@ -1,6 +1,5 @@
 #include <chrono>
 #include <optional>
-#include <span>
 #include <stop_token>
 #include <string>
 #include <system_error>
@@ -20,21 +19,6 @@ using etcdserverpb::WatchResponse;
 
 constexpr NumberFlag kWatchRevFlag{"rev"};
 constexpr BooleanFlag kProgressNotifyFlag{"progress-notify"};
-
-struct WatchFlags {
-  Watch request{};
-  std::chrono::milliseconds confirmation_timeout{};
-};
-
-WatchFlags watch_flags(const Arguments& arguments) {
-  const KeyRange range = key_range(arguments);
-  return {{.key = range.key,
-           .range_end = range.range_end,
-           .start_revision = arguments.get(kWatchRevFlag),
-           .prev_kv = arguments.get(kPrevKvFlag),
-           .progress_notify = arguments.get(kProgressNotifyFlag)},
-          arguments.get(kCommandTimeoutFlag)};
-}
 
 // The command that runs for each event, one after the other.
 struct WatchHandler {
@@ -80,15 +64,15 @@ WatchResponse reply_of(const WatchNotice& notice) {
 
 // Waits until the store confirms the watch. Before that, an unreachable cluster is an error.
 // Afterwards, the watch waits through outages.
-Result<void> wait_until_confirmed(Client& client, Watcher& watcher, const WatchFlags& flags,
+Result<void> wait_until_confirmed(Client& client, Watcher& watcher, const std::string& key,
                                   const std::stop_token& stop) {
-  const auto confirmed = watcher.next(stop, flags.confirmation_timeout);
+  const auto confirmed = watcher.next(stop, client.options().request_timeout);
   if (confirmed || confirmed.error().code != Errc::timed_out) {
     return confirmed ? Result<void>() : confirmed.error();
   }
   // The watch has only timed out. Try a read, whose error says why the cluster does not respond.
-  const auto read = client.get(Get{.key = flags.request.key, .count_only = true},
-                               {.timeout = std::chrono::milliseconds(100)});
+  const auto read =
+      client.get(Get{.key = key, .count_only = true}, {.timeout = std::chrono::milliseconds(100)});
   if (!read) return read.error();
   return Error{Errc::timed_out, "the cluster has not confirmed the watch within --command-timeout"};
 }
@@ -115,10 +99,10 @@ std::optional<int> take(const WatchNotice& notice, const PrintOptions& printing,
 }
 
 // Returns the exit status, which means nothing if `stop` was requested.
-int watch(Client& client, const WatchFlags& flags, const PrintOptions& printing,
-          WatchHandler* handler, const std::stop_token& stop) {
-  Watcher watcher = client.watch(flags.request);
-  const auto confirmed = wait_until_confirmed(client, watcher, flags, stop);
+int watch(Client& client, const Watch& request, const PrintOptions& printing, WatchHandler* handler,
+          const std::stop_token& stop) {
+  Watcher watcher = client.watch(request);
+  const auto confirmed = wait_until_confirmed(client, watcher, request.key, stop);
   if (!confirmed) return stop.stop_requested() ? 0 : fail(of_store(confirmed.error()));
   for (;;) {
     const auto notice = watcher.next(stop);
@@ -129,19 +113,24 @@ int watch(Client& client, const WatchFlags& flags, const PrintOptions& printing,
 }
 
 int run_watch(const Arguments& arguments) {
-  const WatchFlags flags = watch_flags(arguments);
+  const KeyRange range = key_range(arguments);
+  const Watch request{.key = range.key,
+                      .range_end = range.range_end,
+                      .start_revision = arguments.get(kWatchRevFlag),
+                      .prev_kv = arguments.get(kPrevKvFlag),
+                      .progress_notify = arguments.get(kProgressNotifyFlag)};
   const auto printing = print_options(arguments);
   if (!printing) return fail(printing.error());
   if (arguments.command.empty()) {
     auto client = connect(arguments);
     if (!client) return fail(client.error());
-    return watch(*client, flags, *printing, nullptr, {});
+    return watch(*client, request, *printing, nullptr, {});
   }
   auto command = prepare_repeated(arguments.command, arguments.command_line);
   if (!command) return fail(command.error());
   WatchHandler handler{std::move(*command), arguments.command.front()};
   return run_until_signal(arguments, [&](Client& client, const std::stop_token& stop) {
-    return watch(client, flags, *printing, &handler, stop);
+    return watch(client, request, *printing, &handler, stop);
   });
 }
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,15 +22,6 @@ constexpr BooleanFlag kStandbyFlag{"standby"};
 constexpr NumberFlag kAttemptsFlag{"attempts"};
 constexpr BooleanFlag kRetireFlag{"retire"};
 
-// The flags of `once`, except those that supervisor_options() reads.
-struct OnceFlags {
-  std::string name{};  // empty only for --list
-  bool lists = false;
-  bool retires = false;
-  bool in_json = false;
-  OnceOptions job{};
-};
-
 // The digest is deliberately short, so that it cannot reveal a password in the arguments.
 std::string command_digest(const std::vector<std::string>& command, const std::string& label) {
   std::string words;
@@ -39,15 +29,7 @@ std::string command_digest(const std::vector<std::string>& command, const std::s
   return session::hex16(digest_of(label.empty() ? words : label)).substr(8);
 }
 
-Result<OnceFlags> once_flags(const Arguments& arguments) {
-  const std::string name = arguments.operands.empty() ? "" : arguments.operands.front();
-  if (arguments.get(kListFlag)) {
-    const Result<bool> json = wants_json(arguments, "--list");
-    if (!json) return json.error();
-    return OnceFlags{.name = name, .lists = true, .in_json = *json};
-  }
-  if (arguments.operands.empty()) return usage_error("once needs a NAME, or --list");
-  if (arguments.get(kRetireFlag)) return OnceFlags{.name = name, .retires = true};
+Result<OnceOptions> once_options(const Arguments& arguments, const std::string& name) {
   if (!arguments.has(kEveryFlag)) {
     return usage_error("--every is missing: the time from one run to the next, as in --every 1h");
   }
@@ -64,28 +46,33 @@ Result<OnceFlags> once_flags(const Arguments& arguments) {
         static_cast<int>(std::clamp<std::int64_t>(arguments.get(kAttemptsFlag), 0, 1'000'000));
   }
   if (auto good = Once::check(name, options); !good) return good.error();
-  return OnceFlags{.name = name, .job = options};
+  return options;
+}
+
+// An empty `name` lists all jobs.
+Result<std::string> list_jobs(const Arguments& arguments, const std::string& name) {
+  const Result<bool> json = wants_json(arguments, "--list");
+  if (!json) return json.error();
+  auto client = connect(arguments);
+  const auto list = client ? Once::list(*client, name) : client.error();
+  if (!list) return list.error();
+  return *json ? jobs_json(*list) : jobs_text(name, *list);
 }
 
 int run_once(const Arguments& arguments) {
-  const auto flags = once_flags(arguments);
-  if (!flags) return fail(flags.error());
-  if (flags->retires) {
+  const std::string name = arguments.operands.empty() ? "" : arguments.operands.front();
+  if (arguments.get(kListFlag)) return print(list_jobs(arguments, name));
+  if (arguments.operands.empty()) return fail(usage_error("once needs a NAME, or --list"));
+  if (arguments.get(kRetireFlag)) {
     auto client = connect(arguments);
-    if (!client) return fail(client.error());
-    const Result<void> retired = Once::retire(*client, flags->name);
+    const Result<void> retired = client ? Once::retire(*client, name) : client.error();
     return retired ? 0 : fail(retired.error());
   }
-  if (flags->lists) {
-    auto client = connect(arguments);
-    if (!client) return fail(client.error());
-    const auto list = Once::list(*client, flags->name);
-    if (!list) return fail(list.error());
-    return print(flags->in_json ? jobs_json(*list) : jobs_text(flags->name, *list));
-  }
+  const auto job = once_options(arguments, name);
+  if (!job) return fail(job.error());
   const auto options = supervisor_options(arguments);
   if (!options) return fail(options.error());
-  return finish(arguments, runner::run_job_if_due(*options, flags->name, flags->job));
+  return finish(arguments, runner::run_job_if_due(*options, name, *job));
 }
 
 constexpr Flag kOnceFlags[] = {

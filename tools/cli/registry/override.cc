@@ -1,7 +1,6 @@
 #include <algorithm>
 #include <cstdio>
 #include <optional>
-#include <span>
 #include <string>
 
 #include "conclave/base/text/display.h"

@@ -1,15 +1,14 @@
 #include "conclave/runner/permit/checkpoint.h"
 
 #include <chrono>
-#include <cstdlib>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <type_traits>
 #include <utility>
 
 #include "conclave/cli/verbs/context.h"
+#include "conclave/client/settings/variables.h"
 #include "conclave/runner/supervisor/retry.h"
 #include "conclave/runner/tasks/task_policy.h"
 #include "conclave/semaphore/entries.h"
@@ -19,10 +18,7 @@
 namespace conclave::cli {
 namespace {
 
-std::optional<std::string> inherited(const std::string& name) {
-  const char* value = std::getenv(name.c_str());  // NOLINT(concurrency-mt-unsafe)
-  return value == nullptr ? std::nullopt : std::optional<std::string>(value);
-}
+using client::process_variable;
 
 // A rollout keeps its checkpoint in a file. Semaphores and tasks keep theirs in the store. A pinned
 // permit uses both places.
@@ -42,15 +38,15 @@ struct CheckpointOptions {
 };
 
 Result<CheckpointOptions> checkpoint_options(const Arguments& arguments) {
-  CheckpointOptions options{.file = inherited(runner::kCheckpointFileVariable).value_or(""),
+  CheckpointOptions options{.file = process_variable(runner::kCheckpointFileVariable).value_or(""),
                             .timeout = arguments.get(kCommandTimeoutFlag)};
   if (runner::is_rollout_checkpoint(options.file)) return options;
   // A task worker clears this variable. If it is set, a semaphore inside the task has set it.
-  if (inherited(runner::kRunIdVariable).value_or("").empty()) {
-    options.task_token = inherited(runner::kTaskTokenVariable).value_or("");
+  if (process_variable(runner::kRunIdVariable).value_or("").empty()) {
+    options.task_token = process_variable(runner::kTaskTokenVariable).value_or("");
     if (!options.task_token.empty()) return options;
   }
-  Result<runner::RunAccess> run = runner::RunAccess::from(inherited);
+  Result<runner::RunAccess> run = runner::RunAccess::from(process_variable);
   if (!run) return run.error();
   options.run = *std::move(run);
   return options;
@@ -69,7 +65,7 @@ int fail_to_reach(const Error& error, const runner::RunAccess& run) {
 template <class Call>
 auto call_for_task(const Arguments& arguments, const Call& call) {
   const auto once = [&]() -> std::invoke_result_t<Call, Client&> {
-    auto client = connect(arguments, inherited(kTaskNamespaceVariable));
+    auto client = connect(arguments, process_variable(kTaskNamespaceVariable));
     if (!client) return client.error();
     return call(*client);
   };
@@ -91,7 +87,7 @@ Result<std::optional<std::string>> get_checkpoint(const Arguments& arguments,
     });
   }
   if (!options.file.empty()) return runner::read_checkpoint_file(options.file);
-  auto client = connect(arguments, inherited(kPermitNamespaceVariable));
+  auto client = connect(arguments, process_variable(kPermitNamespaceVariable));
   if (!client) return client.error();
   return semaphore::read_checkpoint(options.txn(*client), options.key(), options.timeout);
 }
@@ -105,14 +101,14 @@ Result<void> put_checkpoint(const Arguments& arguments, const CheckpointOptions&
   }
   if (Result<void> good = semaphore::check_checkpoint(bytes); !good) return good;
   if (options.file.empty()) {
-    auto client = connect(arguments, inherited(kPermitNamespaceVariable));
+    auto client = connect(arguments, process_variable(kPermitNamespaceVariable));
     if (!client) return client.error();
     return semaphore::write_checkpoint(options.txn(*client), options.key(), bytes, options.timeout);
   }
   Result<void> written = runner::write_checkpoint_file(options.file, bytes);
   if (!written || options.run.guards.empty()) return written;
   // The runner copies the file to the store within seconds, but a reboot may come first.
-  if (auto client = connect(arguments, inherited(kPermitNamespaceVariable))) {
+  if (auto client = connect(arguments, process_variable(kPermitNamespaceVariable))) {
     Txn txn;
     txn.compares.push_back(exists(options.run.guards.front().key()));
     txn.success.emplace_back(Put{.key = options.key(), .value = std::move(bytes)});

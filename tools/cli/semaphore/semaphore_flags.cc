@@ -1,7 +1,6 @@
 #include "conclave/cli/semaphore/semaphore_flags.h"
 
 #include <optional>
-#include <span>
 #include <string_view>
 #include <utility>
 

@@ -1,7 +1,6 @@
 #include <cstdlib>
 #include <ctime>
 #include <optional>
-#include <span>
 
 #include "conclave/base/text/display.h"
 #include "conclave/cli/args/shared_flags.h"
@@ -11,6 +10,7 @@
 #include "conclave/setup/install.h"
 #include "conclave/setup/issuing.h"
 #include "conclave/setup/members.h"
+#include "conclave/setup/restore.h"
 #include "conclave/setup/revoking.h"
 
 namespace conclave::cli {
@@ -26,6 +26,7 @@ constexpr BooleanFlag kSetupForceFlag{"force"};
 constexpr BooleanFlag kIfNeededFlag{"if-needed"};
 constexpr BooleanFlag kForRestoreFlag{"for-restore"};
 constexpr TextFlag kRootFlag{"root", ValueKind::path};
+constexpr TextFlag kRestoreIdFlag{"id", ValueKind::word};
 
 Result<void> issue_cluster(const setup::IssuingOptions& options, const Arguments& arguments) {
   return setup::set_up_cluster(options, arguments.operands, arguments.get(kForRestoreFlag));
@@ -54,11 +55,6 @@ Result<void> issue_member(const setup::IssuingOptions& options, const Arguments&
   return setup::set_up_member(options, arguments.get(kReplacesFlag), arguments.operands.front());
 }
 
-Result<void> issue_administrator(const setup::IssuingOptions& options,
-                                 const Arguments& /*arguments*/) {
-  return setup::set_up_administrator(options);
-}
-
 Result<void> take_member_out(const setup::IssuingOptions& options, const Arguments& arguments) {
   return setup::remove_member(options, arguments.operands.front());
 }
@@ -76,7 +72,8 @@ int run_certificate_list(const Arguments& arguments) {
   for (const auto& [name, kind, validity, is_revoked] : *listed) {
     const char* state = validity.expires_soon(now) ? "due" : "valid";
     if (now > validity.not_after) state = "expired";
-    rows.push_back({name, kind, utc_text(validity.not_after), is_revoked ? "revoked" : state});
+    rows.push_back(
+        {name, std::string(kind), utc_text(validity.not_after), is_revoked ? "revoked" : state});
   }
   return print(aligned(rows));
 }
@@ -104,6 +101,17 @@ int run_install(const Arguments& arguments) {
                                             .is_dry_run = arguments.get(kDryRunFlag),
                                             .dial_timeout = arguments.get(kDialTimeoutFlag),
                                             .request_timeout = arguments.get(kCommandTimeoutFlag)});
+  return done ? 0 : fail(done.error());
+}
+
+int run_setup_restore(const Arguments& arguments) {
+  const Result<void> done =
+      setup::restore({.snapshot_path = arguments.operands.front(),
+                      .bundle_path = arguments.operands.size() > 1 ? arguments.operands.back() : "",
+                      .id = arguments.get(kRestoreIdFlag),
+                      .root = arguments.get(kRootFlag),
+                      .is_forced = arguments.get(kSetupForceFlag),
+                      .is_dry_run = arguments.get(kDryRunFlag)});
   return done ? 0 : fail(done.error());
 }
 
@@ -140,6 +148,16 @@ constexpr Flag kInstallFlags[] = {
               "endpoints; it never replaces a CA or data"}},
     {kRootFlag,
      {.fallback = "/", .help = "write the files below this directory instead, and start nothing"}},
+    kSetupDryRunRow};
+constexpr Flag kSetupRestoreFlags[] = {
+    {kRestoreIdFlag,
+     {.help = "the id that a run without this flag has printed; the same for all members"}},
+    {kSetupForceFlag,
+     {.help = "restore although former members still run elsewhere, the snapshot has no "
+              "authentication, fencing tokens may fall, or this machine lacks the bundle's "
+              "address"}},
+    {kRootFlag,
+     {.fallback = "/", .help = "use the files below this directory instead, and start nothing"}},
     kSetupDryRunRow};
 
 constexpr Verb kSetupVerbs[] = {
@@ -222,7 +240,7 @@ constexpr Verb kSetupVerbs[] = {
      .summary = "make a bundle with all permissions, for the machine that takes backups",
      .example = "  conclave setup admin",
      .flags = kIssuerFlags,
-     .run = run_setup<issue_administrator>},
+     .run = run_setup<[](auto& options, auto&) { return setup::set_up_administrator(options); }>},
     {.name = "setup certificate",
      .operands = "HOST [HOST…]",
      .operand_kinds = {ValueKind::word, ValueKind::word},
@@ -235,6 +253,20 @@ constexpr Verb kSetupVerbs[] = {
      .example = "  conclave setup certificate conclave.prod.svc '*.conclave-members.prod.svc'",
      .flags = kIssuerFlags,
      .run = run_setup<issue_certificate>},
+    {.name = "setup restore",
+     .operands = "SNAPSHOT [BUNDLE]",
+     .operand_kinds = {ValueKind::path, ValueKind::path},
+     .summary = "replace this member's data by a snapshot, and start the member",
+     .details = "Without --id, this only checks the snapshot, and prints a command with a new id. "
+                "Run that command on every member. It keeps the former data. You can repeat it: "
+                "it completes an interrupted restore, and leaves a finished one alone.\n"
+                "\n"
+                "On a new machine or at a new address, also name the member's BUNDLE, and do not "
+                "run setup install.",
+     .example = "  conclave setup restore backup.db --dry-run\n"
+                "  conclave setup restore backup.db --id 1798686245-5c1d09e7",
+     .flags = kSetupRestoreFlags,
+     .run = run_setup_restore},
 };
 
 }  // namespace

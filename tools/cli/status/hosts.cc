@@ -1,7 +1,6 @@
 #include "conclave/console/reading/hosts.h"
 
-#include <array>
-
+#include "conclave/base/printing.h"
 #include "conclave/base/text/format.h"
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/table.h"
@@ -15,11 +14,6 @@ namespace {
 
 using HostProblems = std::vector<const console::Finding*>;
 
-const char* kind_of(const HostRecord& record) {
-  return std::array{"member", "candidate", "instance", "rollout"}.at(
-      std::to_underlying(record.kind));
-}
-
 // Returns the name of a service, election or rollout, or "cluster" if `name` is empty.
 std::string item_of(const std::string& name) {
   return name.empty() ? "cluster" : printable(name);
@@ -27,7 +21,10 @@ std::string item_of(const std::string& name) {
 
 Json host_json(const KnownHost& host, const HostProblems& problems) {
   const auto record_json = [](const HostRecord& one) {
-    Json out = Json::object().add("kind", kind_of(one)).add("name", one.item).add("id", one.id);
+    Json out = Json::object()
+                   .add("kind", enumerator_name(one.kind))
+                   .add("name", one.item)
+                   .add("id", one.id);
     return std::move(out).add("state", one.state).add("version", one.version);
   };
   Json out = Json::object().add("name", host.name).add("aliases", Json::array(host.aliases));
@@ -51,8 +48,8 @@ std::vector<std::string> host_row(const KnownHost& host, const HostProblems& pro
 std::string host_text(const KnownHost& host, const HostProblems& problems) {
   Rows rows;
   for (const HostRecord& one : host.records) {
-    rows.push_back({kind_of(one), printable(one.item), printable(one.id), printable(one.state),
-                    printable(one.version)});
+    rows.push_back({std::string(enumerator_name(one.kind)), printable(one.item), printable(one.id),
+                    printable(one.state), printable(one.version)});
   }
   const std::string also = host.aliases.empty() ? "" : ", also " + joined(host.aliases, ", ");
   std::string text = printable(host.name + also) + "\n" + aligned(rows, "  ");

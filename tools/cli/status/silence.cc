@@ -1,6 +1,5 @@
 #include <array>
 #include <cstddef>
-#include <span>
 #include <string>
 #include <vector>
 

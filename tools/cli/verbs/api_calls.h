@@ -12,15 +12,22 @@ namespace conclave::cli {
 
 // These helpers serve the verbs that print the store's replies as etcdctl does.
 
-// Checks --write-out, connects, and prints the text that `ask` returns.  Returns the exit status.
-inline int print_response(
-    const Arguments& arguments,
-    const std::function<Result<std::string>(Client&, const PrintOptions&)>& ask) {
+// Checks --write-out, connects, and calls `work`. Returns the exit status.
+inline int with_client(const Arguments& arguments,
+                       const std::function<int(Client&, const PrintOptions&)>& work) {
   const auto options = print_options(arguments);
   if (!options) return fail(options.error());
   auto client = connect(arguments);
-  if (!client) return fail(client.error());
-  return print(ask(*client, *options));
+  return client ? work(*client, *options) : fail(client.error());
+}
+
+// Like with_client(), but prints the text that `ask` returns.
+inline int print_response(
+    const Arguments& arguments,
+    const std::function<Result<std::string>(Client&, const PrintOptions&)>& ask) {
+  return with_client(arguments, [&](Client& client, const PrintOptions& options) {
+    return print(ask(client, options));
+  });
 }
 
 // Makes one API call. If the store rejects an argument, the error is `refused`, not a usage error.

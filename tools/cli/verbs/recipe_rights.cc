@@ -220,7 +220,7 @@ Result<std::vector<Right>> permissions_of_line(const std::string& line, std::str
   const PermissionsRow* const row =
       command->verb == nullptr ? nullptr : permissions_row_of(*command->verb);
   if (row == nullptr)
-    return usage_error("no rights are known for it; name a command such as 'lock deploy'");
+    return usage_error("no permissions are known for it; name a command such as 'lock deploy'");
   Needs needs{*command};
   row->collect(needs);
   if (needs.lacks_name) return usage_error("it needs the name of what it works on");

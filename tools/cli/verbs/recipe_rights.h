@@ -10,7 +10,6 @@
 
 namespace conclave::cli {
 
-inline constexpr RepeatedFlag kForFlag{"for"};
 inline constexpr Flag kForRow{
     kForFlag,
     {.help = "grant the permissions for a command, such as 'lock deploy'; may be repeated"}};

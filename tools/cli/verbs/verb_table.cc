@@ -1,6 +1,7 @@
 #include "conclave/cli/verbs/verb_table.h"
 
 #include <initializer_list>
+#include <ranges>
 #include <string_view>
 #include <vector>
 
@@ -23,7 +24,7 @@ extern const VerbTable kRegisterTable;
 extern const VerbTable kDiscoverTable;
 extern const VerbTable kOverrideTable;
 extern const VerbTable kCatalogTable;
-VerbTable render_verbs();
+extern const VerbTable kRenderTable;
 extern const VerbTable kDnsTable;
 extern const VerbTable kXdsTable;
 extern const VerbTable kStatusTable;
@@ -36,7 +37,6 @@ extern const VerbTable kLeaseTable;
 extern const VerbTable kCompactionTable;
 extern const VerbTable kMirrorTable;
 extern const VerbTable kSetupTable;
-extern const VerbTable kSetupRestoreTable;
 extern const VerbTable kEndpointTable;
 extern const VerbTable kMemberTable;
 extern const VerbTable kSnapshotSaveTable;
@@ -50,9 +50,11 @@ extern const VerbTable kVersionTable;
 std::span<const Verb> all_verbs() {
   static const std::vector<Verb> verbs = [] {
     std::vector<Verb> all;
-    const auto add = [&all](std::string_view job, std::initializer_list<VerbTable> tables) {
-      for (const VerbTable table : tables) {
-        for (const Verb& verb : table) all.emplace_back(verb).job = job;
+    const auto add = [&all](std::string_view job, std::initializer_list<VerbTable> tables,
+                            bool is_cluster_wide = false) {
+      for (const Verb& verb : tables | std::views::join) {
+        all.emplace_back(verb).job = job;
+        all.back().is_cluster_wide = is_cluster_wide;
       }
     };
     add("Locks, elections and scheduled jobs", {kLockTable, kElectionTable, kOnceTable});
@@ -61,13 +63,15 @@ std::span<const Verb> all_verbs() {
          kSemaphoreTable, kCheckpointTable, kFleetlockTable});
     add("Queues of tasks", {kTaskWorkTable, kTaskOrderTable});
     add("Services and gateways", {kRegisterTable, kDiscoverTable, kOverrideTable, kCatalogTable,
-                                  render_verbs(), kDnsTable, kXdsTable});
+                                  kRenderTable, kDnsTable, kXdsTable});
     add("Seeing what is going on", {kStatusTable, kHostsTable, kSilenceTable, kConsoleTable});
     add("Keys and leases",
         {kv_and_txn_verbs(), kWatchTable, kLeaseTable, kCompactionTable, kMirrorTable});
-    add("The cluster", {kSetupTable, kSetupRestoreTable, kEndpointTable, kMemberTable,
-                        kSnapshotSaveTable, kSnapshotFileTable, kAlarmTable});
-    add("Users and permissions", {kAccountTable});
+    add("The cluster",
+        {kSetupTable, kEndpointTable, kMemberTable, kSnapshotSaveTable, kSnapshotFileTable,
+         kAlarmTable},
+        /*is_cluster_wide=*/true);
+    add("Users and permissions", {kAccountTable}, /*is_cluster_wide=*/true);
     add("Other languages", {kPipeTable});
     add("This program", {kCompletionTable, kVersionTable});
     return all;

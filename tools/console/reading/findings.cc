@@ -61,8 +61,8 @@ std::vector<summary::Finding> member_findings(const MemberState& member,
   if (member.lacking_revocations > 0) {
     found.problem(
         "revocation",
-        formatted("lacks {} of the cluster's revocations, so it may accept a revoked certificate{}",
-                  member.lacking_revocations, member.enforces_revocations ? "" : "; upgrade it"));
+        formatted("lacks {} of the cluster's revocations, so it may accept a revoked certificate",
+                  member.lacking_revocations));
   }
   if (member.lag >= kNoticeableLag) {
     found.notice("lagging", formatted("is {} entries behind", member.lag));
