@@ -15,7 +15,7 @@ cli_folder(store accounts accounts.cc)
 
 cli_folder(locks args arguments.cc help.cc help_outline.cc input_rules.cc likely_mistakes.cc line_wrap.cc
   parse.cc password_copy.cc requests.cc secrets.cc settings.cc suggestions.cc txn_script.cc)
-cli_folder(locks verbs check_flags.cc context.cc recipe_rights.cc serving.cc verb_table.cc)
+cli_folder(locks verbs check_flags.cc context.cc recipe_permissions.cc serving.cc verb_table.cc)
 cli_folder(locks completion completion.cc)
 cli_folder(locks turns queue_text.cc supervised.cc turn_queue.cc)
 cli_folder(locks lock lock.cc)

@@ -143,9 +143,9 @@ std::string Bundle::encode() const {
   fields.set("key", own.key);
   std::vector<std::string> readable;
   std::vector<std::string> writable;
-  for (const Right& right : rights) {
-    if (right.reads) readable.push_back(session::encode_part(right.key));
-    if (right.writes) writable.push_back(session::encode_part(right.key));
+  for (const Permission& permission : permissions) {
+    if (permission.reads) readable.push_back(session::encode_part(permission.key));
+    if (permission.writes) writable.push_back(session::encode_part(permission.key));
   }
   fields.set_lines("reads", readable);
   fields.set_lines("writes", writable);
@@ -187,9 +187,9 @@ Result<Bundle> Bundle::decode(std::string_view bytes) {
     return invalid("its certificate does not fit its key, its name or its CA");
   }
   for (const std::string& key : fields.lines("reads"))
-    add_permission(bundle.rights, {true, false, session::decode_part(key)});
+    add_permission(bundle.permissions, {true, false, session::decode_part(key)});
   for (const std::string& key : fields.lines("writes"))
-    add_permission(bundle.rights, {false, true, session::decode_part(key)});
+    add_permission(bundle.permissions, {false, true, session::decode_part(key)});
   return bundle;
 }
 

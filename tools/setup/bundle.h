@@ -11,7 +11,7 @@
 #include "conclave/base/result.h"
 #include "conclave/base/text/url.h"
 #include "conclave/setup/authority.h"
-#include "conclave/setup/rights.h"
+#include "conclave/setup/permissions.h"
 #include "conclave/tls/revocation.h"
 
 // A bundle is a file that `conclave setup` passes from host to host. The functions here do no
@@ -71,13 +71,13 @@ struct Bundle {
   Site site{};
   std::string authority{};
   KeyPair own{};
-  std::vector<Right> rights{};  // the client's permissions, which `setup install` verifies
+  std::vector<Permission> permissions{};  // a client's, which `setup install` verifies
   // True if decode() found a private key among the CA's certificates, and dropped it. Release 0.5
   // copied the user's ca.pem into bundles unfiltered, so its bundles may contain the CA's key.
   bool had_authority_key = false;
   tls::RevocationList revocations{};  // the revoked certificates; only a member's bundle has them
   // The namespace of a client. If it is nullopt, the host keeps its current namespace. The keys
-  // in `rights` already include the namespace.
+  // in `permissions` already include the namespace.
   std::optional<std::string> key_namespace{};
   bool learns_members = false;
 

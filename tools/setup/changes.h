@@ -54,8 +54,8 @@ inline Error refusal(const std::string& why) {
 void tell(bool is_dry_run, const std::string& step);
 bool changes_anything(const std::vector<Change>& changes);
 // Prints and applies the changes, syncing each before the next. After an `io` error, the earlier
-// changes remain. If run as root, it changes paths under the directory `data` with the rights of
-// that directory's owner; see server::AsDataOwner.
+// changes remain. If run as root, it changes paths under the directory `data` with the permissions
+// of that directory's owner; see server::AsDataOwner.
 Result<void> carry_out(const std::vector<Change>& changes, bool is_dry_run,
                        const std::filesystem::path& data = {});
 // Reads a file, dropping a byte order mark and CRs. Returns "" if it does not exist. Errors: io.

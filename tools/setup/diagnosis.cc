@@ -126,16 +126,17 @@ Result<void> try_client(const Bundle& bundle, const ClientOptions& options) {
   if (!client) return client.error();
   if (const auto response = client->txn(Txn()); !response)
     return with_cause(response.error(), bundle.site);
-  for (const Right& right : bundle.rights) {
+  for (const Permission& permission : bundle.permissions) {
     // The store checks permissions for both branches, but runs only the first, which only reads.
     Txn txn;
-    if (right.reads) txn.success.emplace_back(Get{.key = right.key, .count_only = true});
-    if (right.writes) txn.failure.emplace_back(Put{.key = right.key});
+    if (permission.reads) txn.success.emplace_back(Get{.key = permission.key, .count_only = true});
+    if (permission.writes) txn.failure.emplace_back(Put{.key = permission.key});
     const Result<TxnResult> response = client->txn(std::move(txn));
     if (response) continue;
     if (response.error().code != Errc::permission_denied)
       return with_cause(response.error(), bundle.site);
-    return Error{Errc::permission_denied, bundle.name + " lacks the permission " + right.text() +
+    return Error{Errc::permission_denied, bundle.name + " lacks the permission " +
+                                              permission.text() +
                                               "; repeat conclave setup client with its --for"};
   }
   // Contact every member, so that each sees the new certificate and stops warning of the old one.

@@ -34,7 +34,7 @@ bool has_unit(const std::string& name) {
 }
 
 // Finds the tarball's systemd units that are not installed yet. The packages install their own.
-Result<void> find_missing_units(HostFacts& machine, bool needs_server) {
+Result<void> find_missing_units(HostFacts& host, bool needs_server) {
   const std::filesystem::path shipped = "/usr/share/conclave/systemd";
   std::error_code absent;
   for (const auto& file : std::filesystem::directory_iterator(shipped, absent)) {
@@ -49,7 +49,7 @@ Result<void> find_missing_units(HostFacts& machine, bool needs_server) {
     constexpr std::string_view kPackaged = "=/usr/bin/";
     if (const std::size_t at = text->find(kPackaged); at != std::string::npos)
       text->replace(at, kPackaged.size(), "=");
-    machine.missing_units[place] = *std::move(text);
+    host.missing_units[place] = *std::move(text);
   }
   const bool has_server =
       runner::why_cannot_start("conclaved").empty() &&
@@ -84,21 +84,21 @@ bool await_server(const Url& url) {
 }
 
 // Finds out whether the local store was ever used, which only its running server can tell.
-HostFacts::Store examine_store(const HostFacts& machine, Bundle::Kind kind,
+HostFacts::Store examine_store(const HostFacts& host, Bundle::Kind kind,
                                const InstallOptions& options) {
   using enum HostFacts::Store;
   std::error_code error;
-  const bool has_files = !std::filesystem::is_empty(machine.data_directory(), error) &&
+  const bool has_files = !std::filesystem::is_empty(host.data_directory(), error) &&
                          error != std::errc::no_such_file_or_directory;
-  const HostFacts::Store if_silent = !has_files                        ? none
-                                     : is_there(machine.unused_mark()) ? unused
-                                                                       : unknown;
-  std::string url = settings_in(machine.server_settings)["CONCLAVE_LISTEN_CLIENT_URLS"];
-  if (url.empty() && machine.is_live()) url = "http://127.0.0.1:2379";
+  const HostFacts::Store if_silent = !has_files                     ? none
+                                     : is_there(host.unused_mark()) ? unused
+                                                                    : unknown;
+  std::string url = settings_in(host.server_settings)["CONCLAVE_LISTEN_CLIENT_URLS"];
+  if (url.empty() && host.is_live()) url = "http://127.0.0.1:2379";
   const Result<std::vector<Url>> urls = parse_urls(url);
   if (!urls || urls->front().is_tls() || (!has_files && kind != Bundle::Kind::client))
     return if_silent;
-  if (if_silent == unknown && machine.has_systemctl && !await_server(urls->front())) return stopped;
+  if (if_silent == unknown && host.has_systemctl && !await_server(urls->front())) return stopped;
   if (!is_open(urls->front())) return if_silent;
   Result<Client> client =
       Client::connect(with_timeouts({.endpoints = {urls->front().text()}}, options));
@@ -111,7 +111,7 @@ HostFacts::Store examine_store(const HostFacts& machine, Bundle::Kind kind,
       members->members_size() > 1)
     return used;
   // Without systemd we cannot stop the server, so a member's store must not be moved aside.
-  return machine.has_systemctl || kind != Bundle::Kind::member ? unused : unknown;
+  return host.has_systemctl || kind != Bundle::Kind::member ? unused : unknown;
 }
 
 void warn_of_authority_key(const std::string& file) {
@@ -133,39 +133,38 @@ Result<HostFacts> gather_facts(const Bundle* bundle, const std::filesystem::path
   const std::filesystem::path top = std::filesystem::absolute(root, unknown);
   if (unknown) return invalid("--root names no directory");
   if (top == "/" && ::geteuid() != 0) return Error{Errc::io, "run this command as root"};
-  HostFacts machine{
+  HostFacts host{
       .root = top, .now = std::time(nullptr), .host_name = HolderInfo::of_this_process("").host};
-  for (const auto& [path, text] :
-       {std::pair(machine.directory() / "ca.pem", &machine.authority),
-        {machine.directory() / "client.pem", &machine.client_certificate},
-        {machine.client_settings_path(), &machine.client_settings},
-        {top / "etc/default/conclave", &machine.unit_settings},
-        {machine.revocations_path(), &machine.revocations},
-        {machine.server_settings_path(), &machine.server_settings}}) {
+  for (const auto& [path, text] : {std::pair(host.directory() / "ca.pem", &host.authority),
+                                   {host.directory() / "client.pem", &host.client_certificate},
+                                   {host.client_settings_path(), &host.client_settings},
+                                   {top / "etc/default/conclave", &host.unit_settings},
+                                   {host.revocations_path(), &host.revocations},
+                                   {host.server_settings_path(), &host.server_settings}}) {
     Result<std::string> read = text_of_file(path);
     if (!read) return read.error();
     *text = *std::move(read);
   }
   if (bundle != nullptr && bundle->had_authority_key) warn_of_authority_key("the bundle's ca.pem");
-  if (holds_private_key(machine.authority)) warn_of_authority_key(machine.directory() / "ca.pem");
+  if (holds_private_key(host.authority)) warn_of_authority_key(host.directory() / "ca.pem");
   const bool is_member = bundle == nullptr || bundle->kind == Bundle::Kind::member;
   if (is_member && bundle != nullptr) {
-    machine.has_member_address = !runner::is_foreign_host(bundle->host());
-    machine.member_has_ipv6 =
+    host.has_member_address = !runner::is_foreign_host(bundle->host());
+    host.member_has_ipv6 =
         std::ranges::any_of(runner::with_addresses(bundle->host()),
                             [](const std::string& one) { return one.contains(':'); });
   }
-  machine.has_server_user =
+  host.has_server_user =
       ::getpwnam(kServerUser) != nullptr;  // NOLINT(concurrency-mt-unsafe): one thread yet
-  machine.has_client_group =
+  host.has_client_group =
       ::getgrnam(kClientGroup) != nullptr;  // NOLINT(concurrency-mt-unsafe): one thread yet
-  machine.has_systemctl = machine.is_live() && runner::why_cannot_start("systemctl").empty();
-  if (machine.has_systemctl) {
-    if (Result<void> found = find_missing_units(machine, is_member); !found) return found.error();
-    machine.is_server_enabled =
+  host.has_systemctl = host.is_live() && runner::why_cannot_start("systemctl").empty();
+  if (host.has_systemctl) {
+    if (Result<void> found = find_missing_units(host, is_member); !found) return found.error();
+    host.is_server_enabled =
         is_there("/etc/systemd/system/multi-user.target.wants/conclaved.service");
   }
-  return machine;
+  return host;
 }
 
 Result<void> install(const InstallOptions& options) {
@@ -177,19 +176,18 @@ Result<void> install(const InstallOptions& options) {
   };
   const Result<Bundle> bundle = read_bundle(options.bundle_path);
   if (!bundle) return refused(bundle.error());
-  Result<HostFacts> machine = gather_facts(&*bundle, options.root);
-  if (!machine)
-    return machine.error().code == Errc::invalid_argument ? machine.error()
-                                                          : refused(machine.error());
+  Result<HostFacts> host = gather_facts(&*bundle, options.root);
+  if (!host)
+    return host.error().code == Errc::invalid_argument ? host.error() : refused(host.error());
   const bool is_member = bundle->kind == Bundle::Kind::member;
-  machine->store = examine_store(*machine, bundle->kind, options);
-  machine->is_server_running =
-      is_member && machine->has_systemctl && is_open(bundle->site.find(bundle->name)->peer_url());
-  const Result<std::vector<Change>> changes = plan_install(*bundle, *machine, options.is_forced);
+  host->store = examine_store(*host, bundle->kind, options);
+  host->is_server_running =
+      is_member && host->has_systemctl && is_open(bundle->site.find(bundle->name)->peer_url());
+  const Result<std::vector<Change>> changes = plan_install(*bundle, *host, options.is_forced);
   if (!changes) return refused(changes.error());
   const bool is_needed = changes_anything(*changes);
   if (!is_needed) tell(false, "Nothing to do: " + path + " is installed already.");
-  if (Result<void> done = carry_out(*changes, is_dry_run, machine->data_directory());
+  if (Result<void> done = carry_out(*changes, is_dry_run, host->data_directory());
       !done || is_dry_run)
     return done;
   if (!is_piped)
@@ -197,12 +195,12 @@ Result<void> install(const InstallOptions& options) {
   if (!is_member) {
     const char* const stem = bundle->kind == Bundle::Kind::client ? "client" : kAdministratorName;
     return try_client(*bundle,
-                      with_timeouts(options_of(bundle->site, machine->directory(), stem), options));
+                      with_timeouts(options_of(bundle->site, host->directory(), stem), options));
   }
-  if (machine->has_systemctl) return try_member(*bundle, machine->now);
+  if (host->has_systemctl) return try_member(*bundle, host->now);
   if (is_needed)
     tell(false,
-         "Now start conclaved with the variables in " + machine->server_settings_path().string());
+         "Now start conclaved with the variables in " + host->server_settings_path().string());
   return {};
 }
 

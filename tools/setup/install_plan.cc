@@ -22,25 +22,25 @@ constexpr char kStoppedAdvice[] =
 constexpr char kNamespaceSetting[] = "CONCLAVE_NAMESPACE";
 constexpr char kAutoSyncSetting[] = "CONCLAVE_AUTO_SYNC_INTERVAL";
 
-bool is_configured_as(const Member& member, const HostFacts& machine) {
-  return machine.server_setting("NAME") == member.name &&
-         machine.server_setting("INITIAL_ADVERTISE_PEER_URLS") == member.peer_url().text();
+bool is_configured_as(const Member& member, const HostFacts& host) {
+  return host.server_setting("NAME") == member.name &&
+         host.server_setting("INITIAL_ADVERTISE_PEER_URLS") == member.peer_url().text();
 }
 
-Result<void> check_client(const Bundle& bundle, const HostFacts& machine) {
-  const auto is_local = [&](const Member& one) { return is_configured_as(one, machine); };
+Result<void> check_client(const Bundle& bundle, const HostFacts& host) {
+  const auto is_local = [&](const Member& one) { return is_configured_as(one, host); };
   const Member* const namesake = bundle.site.find(bundle.name);
-  const std::string installed = tls::common_name(machine.client_certificate);
+  const std::string installed = tls::common_name(host.client_certificate);
   const auto short_name = [](const std::string& name) {
     return lower_cased(name.substr(0, name.find('.')));
   };
-  const bool fits = short_name(bundle.name) == short_name(machine.host_name) ||
+  const bool fits = short_name(bundle.name) == short_name(host.host_name) ||
                     (namesake != nullptr && is_local(*namesake));
   if (installed.empty() ? !fits : installed != bundle.name) {
     return refusal("it is for the machine " + bundle.name + ", and this is " +
-                   (installed.empty() ? machine.host_name : installed));
+                   (installed.empty() ? host.host_name : installed));
   }
-  for (const std::string* text : {&machine.client_settings, &machine.unit_settings}) {
+  for (const std::string* text : {&host.client_settings, &host.unit_settings}) {
     const std::string endpoints = settings_in(*text)["CONCLAVE_ENDPOINTS"];
     const std::string present = settings_in(*text)[kNamespaceSetting];
     const bool is_default = endpoints.empty() || endpoints == "127.0.0.1:2379";
@@ -56,29 +56,29 @@ Result<void> check_client(const Bundle& bundle, const HostFacts& machine) {
                      ", which has none of the bundle's members");
     }
   }
-  if (machine.client_settings.empty() && machine.store > LocalStore::unused &&
+  if (host.client_settings.empty() && host.store > LocalStore::unused &&
       std::ranges::none_of(bundle.site.members, is_local)) {
     return refusal(
         std::string("this machine has a store of its own, and scripts that rely on the default "
                     "address would change to the other cluster") +
-        (machine.store == LocalStore::stopped ? kStoppedAdvice : ""));
+        (host.store == LocalStore::stopped ? kStoppedAdvice : ""));
   }
   return {};
 }
 
-void add_key_pair(std::vector<Change>& changes, const Bundle& bundle, const HostFacts& machine,
+void add_key_pair(std::vector<Change>& changes, const Bundle& bundle, const HostFacts& host,
                   const std::string& stem, const char* group) {
-  const std::filesystem::path key = machine.directory() / (stem + ".key");
-  changes.emplace_back(machine.is_live() ? WriteFile{key, bundle.own.key, kForGroup, group}
-                                         : WriteFile{key, bundle.own.key, kPrivate});
-  changes.emplace_back(WriteFile{machine.directory() / (stem + ".pem"), bundle.own.certificate});
+  const std::filesystem::path key = host.directory() / (stem + ".key");
+  changes.emplace_back(host.is_live() ? WriteFile{key, bundle.own.key, kForGroup, group}
+                                      : WriteFile{key, bundle.own.key, kPrivate});
+  changes.emplace_back(WriteFile{host.directory() / (stem + ".pem"), bundle.own.certificate});
 }
 
-void add_client(std::vector<Change>& changes, const Bundle& bundle, const HostFacts& machine) {
-  if (machine.is_live() && !machine.has_client_group)
+void add_client(std::vector<Change>& changes, const Bundle& bundle, const HostFacts& host) {
+  if (host.is_live() && !host.has_client_group)
     changes.emplace_back(RunProgram{{"groupadd", "--system", kClientGroup}});
-  add_key_pair(changes, bundle, machine, "client", kClientGroup);
-  Settings settings = connection_settings(bundle.site, machine.directory(), "client");
+  add_key_pair(changes, bundle, host, "client", kClientGroup);
+  Settings settings = connection_settings(bundle.site, host.directory(), "client");
   // Clear any login, because it would override the certificate's user.
   settings.insert(
       {{"CONCLAVE_USER", ""}, {"CONCLAVE_PASSWORD", ""}, {"CONCLAVE_PASSWORD_FILE", ""}});
@@ -89,7 +89,7 @@ void add_client(std::vector<Change>& changes, const Bundle& bundle, const HostFa
     // Add the default auto-sync interval only at the first installation, and only if none is set.
     // At a renewal, the operator may have removed the line, or the bundle may have been recreated.
     Settings present = settings_in(text);
-    const bool is_renewal = !machine.client_certificate.empty() &&
+    const bool is_renewal = !host.client_certificate.empty() &&
                             present["CONCLAVE_CERT"] == settings.at("CONCLAVE_CERT");
     const bool adds_interval =
         bundle.learns_members && !is_renewal && !present.contains(kAutoSyncSetting);
@@ -97,10 +97,9 @@ void add_client(std::vector<Change>& changes, const Bundle& bundle, const HostFa
                          settings);
   };
   changes.emplace_back(
-      WriteFile{machine.root / "etc/default/conclave", with_ours(machine.unit_settings)});
-  changes.emplace_back(
-      WriteFile{machine.client_settings_path(), with_ours(machine.client_settings)});
-  if (!machine.has_systemctl) return;
+      WriteFile{host.root / "etc/default/conclave", with_ours(host.unit_settings)});
+  changes.emplace_back(WriteFile{host.client_settings_path(), with_ours(host.client_settings)});
+  if (!host.has_systemctl) return;
   // These units run unprivileged, so they need the client group to read the key.
   for (const std::string unit : {"catalog", "console", "dns", "fleetlock", "xds"}) {
     changes.emplace_back(
@@ -112,72 +111,70 @@ void add_client(std::vector<Change>& changes, const Bundle& bundle, const HostFa
 
 // With `auto`, a fresh host joins the others if they run, and founds the cluster only if all are
 // fresh. A host that has been a member of a changed cluster never founds one.
-const char* cluster_state_for(const Site& site, const Member& own, const HostFacts& machine) {
-  const std::string present =
-      settings_in(machine.server_settings)["CONCLAVE_INITIAL_CLUSTER_STATE"];
+const char* cluster_state_for(const Site& site, const Member& own, const HostFacts& host) {
+  const std::string present = settings_in(host.server_settings)["CONCLAVE_INITIAL_CLUSTER_STATE"];
   if (present == "new" && !site.has_changed) return "new";  // for a founder behind NAT
-  if (present == "auto" || !is_configured_as(own, machine)) return "auto";
+  if (present == "auto" || !is_configured_as(own, host)) return "auto";
   return site.has_changed || present == "existing" ? "existing" : "auto";
 }
 
 // The CA's file and the units, which every kind of bundle needs.
-Result<std::vector<Change>> plan_shared_files(const Bundle& bundle, const HostFacts& machine) {
+Result<std::vector<Change>> plan_shared_files(const Bundle& bundle, const HostFacts& host) {
   const tls::Validity validity = tls::validity_of_chain(bundle.own.certificate);
-  if (!validity.contains(machine.now)) {
+  if (!validity.contains(host.now)) {
     return refusal(
-        "its certificate " + validity.describe(machine.now) +
+        "its certificate " + validity.describe(host.now) +
         "; the clock is wrong here or where the bundle was made, or the bundle is too old");
   }
-  const std::filesystem::path authority = machine.directory() / "ca.pem";
+  const std::filesystem::path authority = host.directory() / "ca.pem";
   std::vector<Change> changes;
-  if (machine.authority.empty()) {
+  if (host.authority.empty()) {
     changes.emplace_back(WriteFile{authority, bundle.authority});
-  } else if (!share_authority(machine.authority, bundle.authority)) {
+  } else if (!share_authority(host.authority, bundle.authority)) {
     return refusal("it is for another cluster than " + authority.string() +
                    "; if this machine has left that cluster, move that file away");
-  } else if (!is_issued_by(machine.authority, bundle.own, bundle.common_name(), bundle.host())) {
+  } else if (!is_issued_by(host.authority, bundle.own, bundle.common_name(), bundle.host())) {
     return refusal("its CA is not in " + authority.string() +
                    " yet; append it there on all machines first");
-  } else if (holds_private_key(machine.authority)) {
+  } else if (holds_private_key(host.authority)) {
     changes.emplace_back(WriteFile{
-        .path = authority, .text = certificates_of(machine.authority), .replaces_link = true});
+        .path = authority, .text = certificates_of(host.authority), .replaces_link = true});
   }
-  for (const auto& [path, text] : machine.missing_units)
-    changes.emplace_back(WriteFile{path, text});
+  for (const auto& [path, text] : host.missing_units) changes.emplace_back(WriteFile{path, text});
   return changes;
 }
 
 // Writes the settings last, because they mark the store in the data directory as this member's.
-Result<std::vector<Change>> plan_member(const Bundle& bundle, const HostFacts& machine,
+Result<std::vector<Change>> plan_member(const Bundle& bundle, const HostFacts& host,
                                         bool is_forced) {
-  Result<std::vector<Change>> planned = plan_member_files(bundle, machine, is_forced);
+  Result<std::vector<Change>> planned = plan_member_files(bundle, host, is_forced);
   if (!planned) return planned;
   std::vector<Change>& changes = *planned;
-  const bool is_configured = is_configured_as(*bundle.site.find(bundle.name), machine);
-  if (machine.store > LocalStore::unused && (!is_configured || machine.authority.empty())) {
-    return refusal("the store in " + machine.data_directory().string() +
-                   (machine.store == LocalStore::used ? " has been used" : " may have data") +
-                   (machine.store == LocalStore::stopped ? kStoppedAdvice : "") +
+  const bool is_configured = is_configured_as(*bundle.site.find(bundle.name), host);
+  if (host.store > LocalStore::unused && (!is_configured || host.authority.empty())) {
+    return refusal("the store in " + host.data_directory().string() +
+                   (host.store == LocalStore::used ? " has been used" : " may have data") +
+                   (host.store == LocalStore::stopped ? kStoppedAdvice : "") +
                    ". If you do not need it, stop conclaved and move that directory away. To keep "
                    "its keys, save a snapshot, and give it to conclave setup restore");
   }
-  if (bundle.site.awaits_restore && machine.store <= LocalStore::unused && !is_forced) {
+  if (bundle.site.awaits_restore && host.store <= LocalStore::unused && !is_forced) {
     return refusal(
         "it was made for a restore, so run conclave setup restore SNAPSHOT BUNDLE; to start an "
         "empty cluster instead, add --force");
   }
-  if (!is_configured && machine.store == LocalStore::unused) {
+  if (!is_configured && host.store == LocalStore::unused) {
     changes.emplace_back(
-        data_file(machine.unused_mark(), "conclave setup has found this store unused.\n"));
-    add_systemctl(changes, machine, {"stop", "conclaved"});
+        data_file(host.unused_mark(), "conclave setup has found this store unused.\n"));
+    add_systemctl(changes, host, {"stop", "conclaved"});
     changes.emplace_back(
-        MoveFile{machine.data_directory(),
-                 machine.data_directory().string() + ".unused-" + std::to_string(machine.now)});
+        MoveFile{host.data_directory(),
+                 host.data_directory().string() + ".unused-" + std::to_string(host.now)});
   }
   changes.emplace_back(
-      WriteFile{machine.server_settings_path(),
-                with_settings(machine.server_settings, member_settings(bundle, machine))});
-  add_server_start(changes, machine, is_configured && machine.is_server_running);
+      WriteFile{host.server_settings_path(),
+                with_settings(host.server_settings, member_settings(bundle, host))});
+  add_server_start(changes, host, is_configured && host.is_server_running);
   return planned;
 }
 
@@ -195,7 +192,7 @@ std::filesystem::path HostFacts::data_directory() const {
   return named.has_filename() ? named : named.parent_path();
 }
 
-Settings member_settings(const Bundle& bundle, const HostFacts& machine) {
+Settings member_settings(const Bundle& bundle, const HostFacts& host) {
   const Site& site = bundle.site;
   const Member& own = *site.find(bundle.name);
   std::vector<std::string> peers;
@@ -203,17 +200,17 @@ Settings member_settings(const Bundle& bundle, const HostFacts& machine) {
   for (const Member& member : site.members)
     peers.push_back(member.name + "=" + member.peer_url().text());
   Settings settings{{"CONCLAVE_INITIAL_CLUSTER", joined(peers, ",")},
-                    {"CONCLAVE_INITIAL_CLUSTER_STATE", cluster_state_for(site, own, machine)}};
-  if (machine.server_setting("INITIAL_AUTH").empty()) settings["CONCLAVE_INITIAL_AUTH"] = "true";
-  if (!bundle.revocations.entries().empty() && machine.server_setting("REVOCATION_FILE").empty())
-    settings["CONCLAVE_REVOCATION_FILE"] = machine.revocations_path();
+                    {"CONCLAVE_INITIAL_CLUSTER_STATE", cluster_state_for(site, own, host)}};
+  if (host.server_setting("INITIAL_AUTH").empty()) settings["CONCLAVE_INITIAL_AUTH"] = "true";
+  if (!bundle.revocations.entries().empty() && host.server_setting("REVOCATION_FILE").empty())
+    settings["CONCLAVE_REVOCATION_FILE"] = host.revocations_path();
   // A renewal keeps what the operator has changed.
-  if (is_configured_as(own, machine)) return settings;
+  if (is_configured_as(own, host)) return settings;
   Member listener = own;
-  if (!is_bindable_host(own.host) || !machine.has_member_address)
-    listener.host = machine.member_has_ipv6 ? "::" : "0.0.0.0";
+  if (!is_bindable_host(own.host) || !host.has_member_address)
+    listener.host = host.member_has_ipv6 ? "::" : "0.0.0.0";
   settings.insert({{"CONCLAVE_NAME", own.name},
-                   {"CONCLAVE_DATA_DIR", machine.data_directory()},
+                   {"CONCLAVE_DATA_DIR", host.data_directory()},
                    {"CONCLAVE_LISTEN_CLIENT_URLS", listener.client_url().text()},
                    {"CONCLAVE_ADVERTISE_CLIENT_URLS", own.client_url().text()},
                    {"CONCLAVE_LISTEN_PEER_URLS", listener.peer_url().text()},
@@ -224,68 +221,67 @@ Settings member_settings(const Bundle& bundle, const HostFacts& machine) {
                    {"CONCLAVE_CORS", "none"},
                    {"CONCLAVE_HOST_WHITELIST", ""}});
   for (const std::string port : {"CONCLAVE_", "CONCLAVE_PEER_"}) {
-    settings[port + "CERT_FILE"] = machine.directory() / "member.pem";
-    settings[port + "KEY_FILE"] = machine.directory() / "member.key";
-    settings[port + "TRUSTED_CA_FILE"] = machine.directory() / "ca.pem";
+    settings[port + "CERT_FILE"] = host.directory() / "member.pem";
+    settings[port + "KEY_FILE"] = host.directory() / "member.key";
+    settings[port + "TRUSTED_CA_FILE"] = host.directory() / "ca.pem";
   }
   return settings;
 }
 
-void add_systemctl(std::vector<Change>& changes, const HostFacts& machine,
+void add_systemctl(std::vector<Change>& changes, const HostFacts& host,
                    std::vector<std::string> words) {
   words.insert(words.begin(), "systemctl");
-  if (machine.has_systemctl) changes.emplace_back(RunProgram{std::move(words)});
+  if (host.has_systemctl) changes.emplace_back(RunProgram{std::move(words)});
 }
 
-void add_server_start(std::vector<Change>& changes, const HostFacts& machine, bool is_running) {
-  if (!machine.is_server_enabled)
-    add_systemctl(changes, machine, {"enable", "--quiet", "conclaved"});
-  if (is_running || !machine.has_systemctl) return;
+void add_server_start(std::vector<Change>& changes, const HostFacts& host, bool is_running) {
+  if (!host.is_server_enabled) add_systemctl(changes, host, {"enable", "--quiet", "conclaved"});
+  if (is_running || !host.has_systemctl) return;
   // systemd refuses a start soon after five failed ones. The reset fails if the unit is not loaded.
   changes.emplace_back(
       RunProgram{{"sh", "-c", "systemctl reset-failed conclaved 2> /dev/null; true"},
                  /*is_quiet=*/true});
   // Use --no-block, because the server reports that it is ready only once it has a quorum.
-  add_systemctl(changes, machine, {"start", "--no-block", "conclaved"});
+  add_systemctl(changes, host, {"start", "--no-block", "conclaved"});
 }
 
-Result<std::vector<Change>> plan_member_files(const Bundle& bundle, const HostFacts& machine,
+Result<std::vector<Change>> plan_member_files(const Bundle& bundle, const HostFacts& host,
                                               bool is_forced) {
-  Result<std::vector<Change>> changes = plan_shared_files(bundle, machine);
+  Result<std::vector<Change>> changes = plan_shared_files(bundle, host);
   if (!changes) return changes;
   const Member& own = *bundle.site.find(bundle.name);
-  if (!is_configured_as(own, machine) && !machine.has_member_address && !is_forced) {
+  if (!is_configured_as(own, host) && !host.has_member_address && !is_forced) {
     return refusal(
         "it is for the machine " + own.host +
         ", and this one does not have that address; if the address is forwarded here, add --force");
   }
-  if (machine.is_live() && !machine.has_server_user) {
+  if (host.is_live() && !host.has_server_user) {
     changes->emplace_back(
         RunProgram{{"useradd", "--system", "--user-group", "--home-dir=/var/lib/conclave",
                     "--shell=/bin/false", kServerUser}});
   }
-  add_key_pair(*changes, bundle, machine, "member", kServerUser);
+  add_key_pair(*changes, bundle, host, "member", kServerUser);
   // Merge the lists, so that installing an old bundle does not undo a newer revocation.
-  Result<tls::RevocationList> revocations = tls::RevocationList::decode(machine.revocations);
+  Result<tls::RevocationList> revocations = tls::RevocationList::decode(host.revocations);
   if (!revocations)
-    return refusal(machine.revocations_path().string() + ": " + revocations.error().message);
+    return refusal(host.revocations_path().string() + ": " + revocations.error().message);
   if (revocations->merge(bundle.revocations))
-    changes->emplace_back(WriteFile{machine.revocations_path(), revocations->encode()});
+    changes->emplace_back(WriteFile{host.revocations_path(), revocations->encode()});
   return changes;
 }
 
-Result<std::vector<Change>> plan_install(const Bundle& bundle, const HostFacts& machine,
+Result<std::vector<Change>> plan_install(const Bundle& bundle, const HostFacts& host,
                                          bool is_forced) {
-  if (bundle.kind == Bundle::Kind::member) return plan_member(bundle, machine, is_forced);
-  Result<std::vector<Change>> changes = plan_shared_files(bundle, machine);
+  if (bundle.kind == Bundle::Kind::member) return plan_member(bundle, host, is_forced);
+  Result<std::vector<Change>> changes = plan_shared_files(bundle, host);
   if (!changes) return changes;
   if (bundle.kind == Bundle::Kind::administrator) {
-    add_administrator(*changes, bundle.site, bundle.own, machine.directory());
+    add_administrator(*changes, bundle.site, bundle.own, host.directory());
     return changes;
   }
-  if (Result<void> good = check_client(bundle, machine); !good && !is_forced)
+  if (Result<void> good = check_client(bundle, host); !good && !is_forced)
     return refusal(good.error().message + "; if you mean that, add --force");
-  add_client(*changes, bundle, machine);
+  add_client(*changes, bundle, host);
   return changes;
 }
 

@@ -64,19 +64,19 @@ struct HostFacts {
 // Returns the changes that install `bundle`. It does no I/O. After an interruption, planning again
 // returns the remaining changes. Fails with `refused` if the bundle is for another host or
 // cluster, or would displace existing data.
-Result<std::vector<Change>> plan_install(const Bundle& bundle, const HostFacts& machine,
+Result<std::vector<Change>> plan_install(const Bundle& bundle, const HostFacts& host,
                                          bool is_forced);
 
 // Plans the files and the Unix account for a member's bundle, but not the server's settings. It
 // ignores the state of the store. Refuses a bundle that is for another host or cluster.
-Result<std::vector<Change>> plan_member_files(const Bundle& bundle, const HostFacts& machine,
+Result<std::vector<Change>> plan_member_files(const Bundle& bundle, const HostFacts& host,
                                               bool is_forced);
 // Returns the server settings that a member's bundle changes.
-Settings member_settings(const Bundle& bundle, const HostFacts& machine);
+Settings member_settings(const Bundle& bundle, const HostFacts& host);
 // Adds a call of `systemctl` with `words`, unless the host has no systemd.
-void add_systemctl(std::vector<Change>& changes, const HostFacts& machine,
+void add_systemctl(std::vector<Change>& changes, const HostFacts& host,
                    std::vector<std::string> words);
 // Adds changes that enable and start the server, unless it is already enabled and running.
-void add_server_start(std::vector<Change>& changes, const HostFacts& machine, bool is_running);
+void add_server_start(std::vector<Change>& changes, const HostFacts& host, bool is_running);
 
 }  // namespace conclave::setup

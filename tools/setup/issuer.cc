@@ -15,7 +15,7 @@
 #include "conclave/client/api_call.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/setup/diagnosis.h"
-#include "conclave/setup/member_answers.h"
+#include "conclave/setup/member_responses.h"
 #include "conclave/tls/validity.h"
 
 namespace conclave::setup {
@@ -272,15 +272,16 @@ Result<void> Issuer::write_administrator(const Site& reached_at) {
 }
 
 Result<void> Issuer::write_bundle(Bundle::Kind kind, const std::string& name,
-                                  std::vector<Right> rights, bool needs_new_key,
+                                  std::vector<Permission> permissions, bool needs_new_key,
                                   const std::optional<std::string>& key_namespace) {
   // The same permissions must give the same file, in whatever order they were granted.
-  std::ranges::sort(rights, {}, [](const Right& one) { return std::tie(one.key, one.range_end); });
+  std::ranges::sort(permissions, {},
+                    [](const Permission& one) { return std::tie(one.key, one.range_end); });
   Bundle bundle{.kind = kind,
                 .name = name,
                 .site = site,
                 .authority = authority.certificate,
-                .rights = std::move(rights),
+                .permissions = std::move(permissions),
                 .key_namespace = key_namespace};
   if (kind == Bundle::Kind::member) bundle.revocations = revocations;
   const std::optional<Bundle> former = read_bundle(kind, name);
@@ -416,7 +417,7 @@ Result<void> Issuer::share_revocations(Client& client) {
       const Result<std::vector<std::string>> rest = learn_revocations(client);
       if (rest && std::ranges::count(*rest, entry) == 0) continue;
       const Error& error = added.error();
-      // A refusal with a known reason, such as a missing right, is not about this entry.
+      // A refusal with a known reason, such as a missing permission, is not about this entry.
       if (!rest || error.code != Errc::refused || error.reason != ErrorReason::none) {
         return Error{error.code, formatted("the cluster has not taken {} from {}: {}", entry,
                                            (directory / kRevocationsFile).string(), error.message)};

@@ -52,7 +52,7 @@ class Issuer {
                               const std::vector<std::string>& hosts);
   Result<void> write_administrator(const Site& reached_at);
   Result<void> write_bundle(Bundle::Kind kind, const std::string& name,
-                            std::vector<Right> permissions = {}, bool needs_new_key = false,
+                            std::vector<Permission> permissions = {}, bool needs_new_key = false,
                             const std::optional<std::string>& key_namespace = {});
   std::optional<Bundle> read_bundle(Bundle::Kind kind, const std::string& name) const;
   // Rewrites the members' bundles with the current members and revocations, but keeps their keys.

@@ -15,8 +15,8 @@
 #include "conclave/setup/changes.h"
 #include "conclave/setup/diagnosis.h"
 #include "conclave/setup/issuer.h"
+#include "conclave/setup/permissions.h"
 #include "conclave/setup/revoking.h"
-#include "conclave/setup/rights.h"
 
 namespace conclave::setup {
 namespace {
@@ -44,13 +44,14 @@ Result<void> ensure_authentication(Issuer& issuer, Client& client, const Issuing
 }
 
 // Returns all permissions that the host's role has afterwards.
-Result<std::vector<Right>> give_permissions(Issuer& issuer, Client& client, const std::string& name,
-                                            const std::optional<std::vector<std::string>>& roles,
-                                            const std::vector<Right>& wanted) {
+Result<std::vector<Permission>> give_permissions(
+    Issuer& issuer, Client& client, const std::string& name,
+    const std::optional<std::vector<std::string>>& roles, const std::vector<Permission>& wanted) {
   const std::string role = role_of_host(name);
   const bool has_role = roles && std::ranges::count(*roles, role) > 0;
-  Result<std::vector<Right>> rights = has_role ? rights_of(client, role) : std::vector<Right>();
-  if (!rights) return rights;
+  Result<std::vector<Permission>> permissions =
+      has_role ? permissions_of(client, role) : std::vector<Permission>();
+  if (!permissions) return permissions;
   if (!roles) issuer.announce(formatted("add the user {} with the role {}", name, role));
   if (roles && !roles->empty() && !issuer.is_only_if_needed)
     tell(issuer.is_dry_run, "keep the roles " + joined(*roles, ", "));
@@ -58,12 +59,13 @@ Result<std::vector<Right>> give_permissions(Issuer& issuer, Client& client, cons
   if (!issuer.is_dry_run) {
     if (Result<void> made = ensure_user_with_role(client, name, role); !made) return made.error();
   }
-  for (const Right& right : wanted) {
-    const std::vector<Right> before = *rights;
-    add_permission(*rights, right);
-    if (*rights != before || !issuer.is_only_if_needed) issuer.announce("grant " + right.text());
+  for (const Permission& permission : wanted) {
+    const std::vector<Permission> before = *permissions;
+    add_permission(*permissions, permission);
+    if (*permissions != before || !issuer.is_only_if_needed)
+      issuer.announce("grant " + permission.text());
   }
-  return issuer.is_dry_run ? rights : grant_permissions(client, role, wanted);
+  return issuer.is_dry_run ? permissions : grant_permissions(client, role, wanted);
 }
 
 // Decides who the members are, for a directory that has a cluster already.
@@ -148,9 +150,9 @@ Result<void> admit_client(Issuer& issuer, Client& client, const IssuingOptions& 
     return good;
   if (Result<void> on = ensure_authentication(issuer, client, options); !on) return on;
 
-  Result<std::vector<Right>> rights =
-      give_permissions(issuer, client, name, roles, wanted ? wanted(prefix) : std::vector<Right>());
-  if (!rights) return rights.error();
+  Result<std::vector<Permission>> permissions = give_permissions(
+      issuer, client, name, roles, wanted ? wanted(prefix) : std::vector<Permission>());
+  if (!permissions) return permissions.error();
   if (!roles && has_unrevoked_login(name, issuer.record, issuer.revocations)) {
     remark(
         formatted("warning: the earlier certificates of {} are still valid, and have these "
@@ -158,7 +160,7 @@ Result<void> admit_client(Issuer& issuer, Client& client, const IssuingOptions& 
                   "that was another machine, repeat this command after: conclave setup revoke {}",
                   name, name));
   }
-  return issuer.write_bundle(Bundle::Kind::client, name, *std::move(rights),
+  return issuer.write_bundle(Bundle::Kind::client, name, *std::move(permissions),
                              /*needs_new_key=*/false, key_namespace);
 }
 
@@ -326,7 +328,7 @@ Result<void> renew_certificates(IssuingOptions options) {
     const tls::Validity validity = tls::validity_of_chain(text);
     const bool is_due = validity.expires_soon(std::time(nullptr)) || validity.not_before < ca_start;
     if (former.name.empty() && !is_due) continue;
-    done = issuer->write_bundle(kind, name, former.rights, /*needs_new_key=*/false,
+    done = issuer->write_bundle(kind, name, former.permissions, /*needs_new_key=*/false,
                                 former.key_namespace);
   }
   return issuer->finish(done, shared ? "" : kInstallHint);

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "conclave/setup/rights.h"
+#include "conclave/setup/permissions.h"
 #include "conclave/tls/validity.h"
 
 // These subcommands of `conclave setup` run on the host with the CA's key. All are idempotent.
@@ -37,9 +37,9 @@ Result<void> set_up_cluster(const IssuingOptions& options, const std::vector<std
 // may begin with "*.". The directory then records no members, so later commands need --endpoints.
 Result<void> set_up_certificate(const IssuingOptions& options,
                                 const std::vector<std::string>& hosts);
-using WantedPermissions = std::function<std::vector<Right>(const std::string& key_namespace)>;
-// Grants each client the rights that `wanted` returns, and writes its bundle. If `wanted` is null,
-// this only renews the certificates of existing clients.
+using WantedPermissions = std::function<std::vector<Permission>(const std::string& key_namespace)>;
+// Grants each client the permissions that `wanted` returns, and writes its bundle. If `wanted` is
+// null, this only renews the certificates of existing clients.
 Result<void> set_up_clients(const IssuingOptions& options, const std::vector<std::string>& names,
                             const WantedPermissions& wanted);
 Result<void> set_up_administrator(const IssuingOptions& options);

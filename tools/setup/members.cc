@@ -11,7 +11,7 @@
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/setup/diagnosis.h"
 #include "conclave/setup/issuer.h"
-#include "conclave/setup/member_answers.h"
+#include "conclave/setup/member_responses.h"
 #include "conclave/setup/membership_plan.h"
 
 namespace conclave::setup {

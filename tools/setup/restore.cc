@@ -30,7 +30,7 @@ Error with_nothing_changed(const Error& error) {
 
 Result<void> list_data_directory(RestoreFacts& facts, const RestoreTarget& target) {
   facts.entries.clear();
-  const std::filesystem::path data = target.machine.data_directory();
+  const std::filesystem::path data = target.host.data_directory();
   // The restore gives both directories to the server's user.
   for (const std::string& path : {data.string(), target.member.wal_dir}) {
     if (Result<void> checked = server::check_links_to(path); !checked) return checked;
@@ -49,7 +49,7 @@ Result<void> list_data_directory(RestoreFacts& facts, const RestoreTarget& targe
 
 // A running server holds a lock on its log.
 bool is_in_use(const RestoreTarget& target) {
-  const auto lock = wal::PosixDisk().lock_directory(target.machine.data_directory() / "log");
+  const auto lock = wal::PosixDisk().lock_directory(target.host.data_directory() / "log");
   return !lock && lock.error().code == Errc::unavailable;
 }
 
@@ -92,7 +92,7 @@ Result<RestoreFacts> gather_restore_facts(const RestoreOptions& options, const H
     *id = trimmed(*text);
   }
   // A damaged file must not prevent the restore.
-  const auto revision = text_of_file(target.machine.data_directory() / "revision").value_or("");
+  const auto revision = text_of_file(target.host.data_directory() / "revision").value_or("");
   facts.forced_at = parse_integer<std::int64_t>(trimmed(revision)).value_or(0) / 1'000'000;
   const server::NodeOptions& member = target.member;
   if (!former.server_settings.empty())
@@ -115,7 +115,7 @@ Result<void> offer_id(const RestoreOptions& options, const RestoreTarget& target
     tell(false, "The last restore of this member had the id " + facts.recorded_id + ".");
   std::string line = "conclave setup restore " + shell_word(options.snapshot_path);
   if (!options.bundle_path.empty()) line += " " + shell_word(options.bundle_path);
-  if (!target.machine.is_live()) line += " --root " + shell_word(options.root.string());
+  if (!target.host.is_live()) line += " --root " + shell_word(options.root.string());
   tell(false,
        std::string(
            "To discard all that was written since, run this on every member within an hour") +
@@ -128,7 +128,7 @@ Result<void> offer_id(const RestoreOptions& options, const RestoreTarget& target
 // Unpacks the snapshot while the old server still runs, so that a failure here causes no outage.
 Result<void> unpack(const RestoreOptions& options, const RestoreTarget& target,
                     const RestoreFacts& facts) {
-  const std::filesystem::path data = target.machine.data_directory();
+  const std::filesystem::path data = target.host.data_directory();
   const std::vector<Change> tidy{RemovePath{target.unpacked()}};
   if (Result<void> done = carry_out(tidy, options.is_dry_run, data); !done) return done;
   tell(options.is_dry_run,
@@ -149,7 +149,7 @@ Result<void> unpack(const RestoreOptions& options, const RestoreTarget& target,
 
 Result<void> replace_data(const RestoreOptions& options, const RestoreTarget& target,
                           RestoreFacts facts, const RestorePlan& plan) {
-  const std::filesystem::path data = target.machine.data_directory();
+  const std::filesystem::path data = target.host.data_directory();
   if (Result<void> done = carry_out(plan.stop, options.is_dry_run, data); !done) return done;
   if (options.is_dry_run) return carry_out(plan.exchange, true);
   if (is_in_use(target)) return refusal("conclaved is still running; stop it");
@@ -167,18 +167,18 @@ std::optional<Url> local_url(const std::string& setting) {
 }
 
 Result<void> try_server(const RestoreTarget& target) {
-  const HostFacts& machine = target.machine;
-  if (!machine.has_systemctl) {
+  const HostFacts& host = target.host;
+  if (!host.has_systemctl) {
     tell(false,
-         "Now start conclaved with the variables in " + machine.server_settings_path().string());
+         "Now start conclaved with the variables in " + host.server_settings_path().string());
     return {};
   }
   const bool is_alone = target.member.initial_cluster.size() < 2;
   const Url port =
-      local_url(machine.server_setting(is_alone ? "LISTEN_CLIENT_URLS" : "LISTEN_PEER_URLS"))
+      local_url(host.server_setting(is_alone ? "LISTEN_CLIENT_URLS" : "LISTEN_PEER_URLS"))
           .value_or(Url{"http", "127.0.0.1", 2379});
-  const Result<bool> is_healthy = try_restored_member(
-      port, local_url(machine.server_setting("LISTEN_METRICS_URLS")), machine.now);
+  const Result<bool> is_healthy =
+      try_restored_member(port, local_url(host.server_setting("LISTEN_METRICS_URLS")), host.now);
   if (!is_healthy) return is_healthy.error();
   const char* const state = *is_healthy ? "is healthy."
                             : is_alone  ? "runs."

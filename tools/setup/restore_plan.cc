@@ -16,26 +16,26 @@ namespace {
 constexpr char kFormerDataPrefix[] = "before-restore-";
 constexpr char kNewIdHint[] = "run the command here without --id to get a new id for all members";
 
-std::string setting_or(const HostFacts& machine, const std::string& name,
+std::string setting_or(const HostFacts& host, const std::string& name,
                        const std::string& fallback) {
-  const std::string value = machine.server_setting(name);
+  const std::string value = host.server_setting(name);
   return value.empty() ? fallback : value;
 }
 
 // The fallbacks are those of the package's standalone server.
-Result<server::NodeOptions> configured_member(const HostFacts& machine) {
-  const std::string file = machine.server_settings_path();
+Result<server::NodeOptions> configured_member(const HostFacts& host) {
+  const std::string file = host.server_settings_path();
   server::NodeOptions member;
-  member.name = setting_or(machine, "NAME", machine.host_name);
-  member.wal_dir = machine.server_setting("WAL_DIR");
-  member.peer_tls = {.certificate = machine.server_setting("PEER_CERT_FILE"),
-                     .private_key = machine.server_setting("PEER_KEY_FILE"),
-                     .trusted_ca = machine.server_setting("PEER_TRUSTED_CA_FILE")};
+  member.name = setting_or(host, "NAME", host.host_name);
+  member.wal_dir = host.server_setting("WAL_DIR");
+  member.peer_tls = {.certificate = host.server_setting("PEER_CERT_FILE"),
+                     .private_key = host.server_setting("PEER_KEY_FILE"),
+                     .trusted_ca = host.server_setting("PEER_TRUSTED_CA_FILE")};
   const auto own =
-      parse_urls(setting_or(machine, "INITIAL_ADVERTISE_PEER_URLS", "http://localhost:2380"));
+      parse_urls(setting_or(host, "INITIAL_ADVERTISE_PEER_URLS", "http://localhost:2380"));
   if (!own) return refusal(file + ": " + own.error().message);
   member.peer_urls = url_texts(*own);
-  Result<std::vector<NamedUrls>> all = parse_named_urls(machine.server_setting("INITIAL_CLUSTER"));
+  Result<std::vector<NamedUrls>> all = parse_named_urls(host.server_setting("INITIAL_CLUSTER"));
   if (!all) return refusal(file + ": " + all.error().message);
   std::ranges::sort(*all, {}, &NamedUrls::name);
   if (!set_initial_cluster(member, *all))
@@ -81,7 +81,7 @@ Result<void> check_unused(const std::string& id, std::time_t time, const Restore
                           const RestoreFacts& facts) {
   // No server has run on the data of an unfinished restore.
   if (facts.marked_id == id) return {};
-  if (time < earliest_id_time(facts, target.machine.now)) {
+  if (time < earliest_id_time(facts, target.host.now)) {
     const std::string& last = facts.marked_id.empty() ? facts.recorded_id : facts.marked_id;
     const bool was_forced = facts.forced_at > time_of_restore(last).value_or(0);
     const std::string event = was_forced ? "gone on alone" : "had the restore " + last;
@@ -90,7 +90,7 @@ Result<void> check_unused(const std::string& id, std::time_t time, const Restore
                                  "healthy, it has already joined the restored cluster"
                                : ""));
   }
-  const Result<void> recent = server::check_restore_time(time, target.machine.now);
+  const Result<void> recent = server::check_restore_time(time, target.host.now);
   if (recent) return {};
   return refusal("the id " + recent.error().message + "; check the clocks, or " + kNewIdHint);
 }
@@ -109,7 +109,7 @@ std::vector<std::string> risks_of(std::time_t time, const RestoreTarget& target,
                     " stop them; otherwise two clusters could give out the same locks");
   }
   const std::optional<bool>& has_authentication = facts.snapshot.has_authentication;
-  if (!target.machine.server_setting("TRUSTED_CA_FILE").empty() && has_authentication != true) {
+  if (!target.host.server_setting("TRUSTED_CA_FILE").empty() && has_authentication != true) {
     risks.push_back(
         std::string(has_authentication ? "authentication is off in the snapshot"
                                        : "authentication may be off in etcd's snapshot") +
@@ -117,14 +117,14 @@ std::vector<std::string> risks_of(std::time_t time, const RestoreTarget& target,
   }
   const std::vector<std::string>& saved = facts.snapshot.peer_urls;
   if (may_be_outdated && !saved.empty() &&
-      !std::ranges::is_permutation(configured_peer_urls(target.machine), saved)) {
+      !std::ranges::is_permutation(configured_peer_urls(target.host), saved)) {
     risks.push_back("the snapshot has other members than this machine's settings, " +
                     target.members() +
                     ", so add this member's renewed bundle as a second argument");
   }
   if (const std::time_t last = last_bump_time(facts); last > time) {
     risks.push_back("this member was restored or went on alone at a time " +
-                    std::to_string(last - target.machine.now) +
+                    std::to_string(last - target.host.now) +
                     " s ahead of its clock, so fences may fall if the cluster has served since");
   }
   if (facts.snapshot.revision / 1'000'000 > time) {
@@ -157,34 +157,33 @@ std::string RestoreTarget::members() const {
   return joined(all, ",");
 }
 
-Result<RestoreTarget> restore_target(const Bundle* bundle, const HostFacts& machine,
-                                     bool is_forced) {
-  RestoreTarget target{.machine = machine, .has_bundle = bundle != nullptr};
-  std::string& settings = target.machine.server_settings;
+Result<RestoreTarget> restore_target(const Bundle* bundle, const HostFacts& host, bool is_forced) {
+  RestoreTarget target{.host = host, .has_bundle = bundle != nullptr};
+  std::string& settings = target.host.server_settings;
   if (bundle != nullptr) {
     if (bundle->kind != Bundle::Kind::member) return refusal("the bundle is not a member's");
     // The printed command names one member's bundle, and may be pasted on another member. --force
     // does not pass this check, because a site with forwarded addresses needs that flag everywhere.
-    const std::string own_name = machine.server_setting("NAME");
+    const std::string own_name = host.server_setting("NAME");
     if (own_name != bundle->name && bundle->site.find(own_name) != nullptr &&
-        !machine.server_setting("INITIAL_CLUSTER").empty()) {
+        !host.server_setting("INITIAL_CLUSTER").empty()) {
       return refusal("this machine is the member " + own_name + ", but the bundle is for " +
                      bundle->name + "; give each member its own bundle");
     }
-    Result<std::vector<Change>> files = plan_member_files(*bundle, machine, is_forced);
+    Result<std::vector<Change>> files = plan_member_files(*bundle, host, is_forced);
     if (!files) return refusal("the bundle does not fit: " + files.error().message);
     target.files = *std::move(files);
-    settings = with_settings(settings, member_settings(*bundle, machine));
+    settings = with_settings(settings, member_settings(*bundle, host));
   } else if (settings.empty()) {
-    return refusal("there is no " + machine.server_settings_path().string() +
+    return refusal("there is no " + host.server_settings_path().string() +
                    "; also name this member's bundle");
   }
-  Result<server::NodeOptions> member = configured_member(target.machine);
+  Result<server::NodeOptions> member = configured_member(target.host);
   if (!member) return member.error();
   target.member = *std::move(member);
   target.member.data_dir = target.unpacked();
-  if (!machine.is_live() && !is_below(target.unpacked(), machine.root))
-    return refusal("the data directory " + target.machine.data_directory().string() +
+  if (!host.is_live() && !is_below(target.unpacked(), host.root))
+    return refusal("the data directory " + target.host.data_directory().string() +
                    " is outside --root");
   // Clear any leftover --force-new-cluster, which would make each member a cluster of its own.
   Settings changed{{"CONCLAVE_FORCE_NEW_CLUSTER", ""}, {"ETCD_FORCE_NEW_CLUSTER", ""}};
@@ -195,8 +194,8 @@ Result<RestoreTarget> restore_target(const Bundle* bundle, const HostFacts& mach
   return target;
 }
 
-std::set<std::string> configured_peer_urls(const HostFacts& machine) {
-  const Result<server::NodeOptions> member = configured_member(machine);
+std::set<std::string> configured_peer_urls(const HostFacts& host) {
+  const Result<server::NodeOptions> member = configured_member(host);
   if (!member) return {};
   std::set<std::string> urls(member->peer_urls.begin(), member->peer_urls.end());
   for (const auto& one : member->initial_cluster)
@@ -213,7 +212,7 @@ std::vector<Url> left_out_members(const RestoreTarget& target, const HostFacts& 
     // The restore stops this host's own server.
     for (const std::string& own : before->peer_urls) urls.erase(own);
   }
-  for (const std::string& url : configured_peer_urls(target.machine)) urls.erase(url);
+  for (const std::string& url : configured_peer_urls(target.host)) urls.erase(url);
   std::vector<Url> left_out;
   for (const std::string& text : urls) {
     // Every standalone server has this peer URL, so it says nothing about the host.
@@ -243,12 +242,12 @@ std::optional<std::time_t> time_of_restore(const std::string& id) {
 
 std::vector<Change> plan_exchange(const std::string& id, const RestoreTarget& target,
                                   const RestoreFacts& facts) {
-  const HostFacts& machine = target.machine;
-  const std::filesystem::path data = machine.data_directory();
+  const HostFacts& host = target.host;
+  const std::filesystem::path data = host.data_directory();
   const std::filesystem::path former = data / folder_for_former_data(facts);
   std::vector<Change> changes;
   // Run chown first, or a server that starts meanwhile would report a misleading permission error.
-  if (machine.is_live()) {
+  if (host.is_live()) {
     RunProgram chown{{"chown", "-RHh", std::string(kServerUser) + ":", data}};
     if (!target.member.wal_dir.empty()) chown.words.push_back(target.member.wal_dir);
     changes.emplace_back(std::move(chown));
@@ -262,16 +261,16 @@ std::vector<Change> plan_exchange(const std::string& id, const RestoreTarget& ta
   // A log on another disk names its data directory, so that the server notices if that is missing.
   if (!target.member.wal_dir.empty())
     changes.emplace_back(data_file(data / "log/data-directory", data));
-  changes.emplace_back(WriteFile{machine.server_settings_path(), machine.server_settings});
+  changes.emplace_back(WriteFile{host.server_settings_path(), host.server_settings});
   changes.emplace_back(WriteFile{target.record(), id + "\n"});
   changes.emplace_back(RemovePath{target.mark()});
-  add_server_start(changes, machine, /*is_running=*/false);
+  add_server_start(changes, host, /*is_running=*/false);
   return changes;
 }
 
 Result<RestorePlan> plan_restore(const std::string& id, const RestoreTarget& target,
                                  const RestoreFacts& facts, bool is_forced) {
-  const HostFacts& machine = target.machine;
+  const HostFacts& host = target.host;
   const std::optional<std::time_t> time = time_of_restore(id);
   if (!time || id != restore_id(*time, facts.snapshot, target)) {
     return refusal(
@@ -286,7 +285,7 @@ Result<RestorePlan> plan_restore(const std::string& id, const RestoreTarget& tar
           std::string(kNewIdHint));
     }
     plan.is_finished = true;
-    add_server_start(plan.exchange, machine, facts.is_server_running);
+    add_server_start(plan.exchange, host, facts.is_server_running);
     return plan;
   }
   if (Result<void> good = check_unused(id, *time, target, facts); !good) return good.error();
@@ -295,19 +294,18 @@ Result<RestorePlan> plan_restore(const std::string& id, const RestoreTarget& tar
   if (!plan.warnings.empty() && !is_forced)
     return refusal(joined(plan.warnings, "; also, ") + ". To go on regardless, add --force");
   // Only warn here, because a silent member is usually lost, and the old data is often damaged.
-  if (const auto& urls = facts.former_peer_urls; urls.empty()
-                                                     ? !target.member.initial_cluster.empty()
-                                                     : urls != configured_peer_urls(machine)) {
+  if (const auto& urls = facts.former_peer_urls;
+      urls.empty() ? !target.member.initial_cluster.empty() : urls != configured_peer_urls(host)) {
     plan.warnings.push_back(
         "the former members " + (urls.empty() ? "are unknown" : "were " + joined(urls, ",")) +
         "; stop those that are left out for good, or restore all with their renewed bundles");
   }
-  if (facts.is_server_running && !machine.has_systemctl)
+  if (facts.is_server_running && !host.has_systemctl)
     return refusal("conclaved is running, and systemd does not manage it; stop it first");
   plan.stop.emplace_back(data_file(target.mark(), id + "\n"));
   // With the tarball, these files include the unit that is stopped next.
   plan.stop.append_range(target.files);
-  add_systemctl(plan.stop, machine, {"stop", "conclaved"});
+  add_systemctl(plan.stop, host, {"stop", "conclaved"});
   plan.exchange = plan_exchange(id, target, facts);
   return plan;
 }

@@ -25,15 +25,15 @@ namespace conclave::setup {
 
 // The member as it will be after the restore.
 struct RestoreTarget {
-  HostFacts machine{};          // the host's state, with the new server settings applied
+  HostFacts host{};             // the host's state, with the new server settings applied
   std::vector<Change> files{};  // the changes that install the bundle's files
   server::NodeOptions member{};
   bool has_bundle = false;
 
-  std::filesystem::path unpacked() const { return machine.data_directory() / "unpacked"; }
-  std::filesystem::path mark() const { return machine.data_directory() / "restoring"; }
+  std::filesystem::path unpacked() const { return host.data_directory() / "unpacked"; }
+  std::filesystem::path mark() const { return host.data_directory() / "restoring"; }
   // Returns the file with the last restore's id, which survives a wipe of the data directory.
-  std::filesystem::path record() const { return machine.directory() / "last-restore"; }
+  std::filesystem::path record() const { return host.directory() / "last-restore"; }
   // Returns all members in the form "NAME=URL,...".
   std::string members() const;
 };
@@ -42,11 +42,10 @@ struct RestoreTarget {
 bool set_initial_cluster(server::NodeOptions& member, const std::vector<NamedUrls>& all);
 // Describes the restored member from `bundle`, or from the host's settings if `bundle` is null.
 // Fails with `refused` if the bundle or the settings cannot be used.
-Result<RestoreTarget> restore_target(const Bundle* bundle, const HostFacts& machine,
-                                     bool is_forced);
+Result<RestoreTarget> restore_target(const Bundle* bundle, const HostFacts& host, bool is_forced);
 
 // Returns the peer URLs in the host's settings, including the host's own.
-std::set<std::string> configured_peer_urls(const HostFacts& machine);
+std::set<std::string> configured_peer_urls(const HostFacts& host);
 
 // Returns a restore's id: `time`, from which the new revision numbers are derived, and a checksum
 // of the time, the snapshot and the member list. All members must agree on these three.

@@ -16,7 +16,7 @@
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/setup/diagnosis.h"
 #include "conclave/setup/issuer.h"
-#include "conclave/setup/member_answers.h"
+#include "conclave/setup/member_responses.h"
 
 namespace conclave::setup {
 namespace {

@@ -16,8 +16,9 @@ Result<void> revoke_host(const IssuingOptions& options, const std::string& machi
 // Sends the directory's revocations to the cluster, and checks that each member enforces them.
 Result<void> confirm_revocations(const IssuingOptions& options);
 
-// Call this before granting rights to `name`. It warns of each member that may still accept the
-// revoked keys of `name`. If `must_hold` is set and a member runs etcd, it fails with `refused`.
+// Call this before granting permissions to `name`. It warns of each member that may still accept
+// the revoked keys of `name`. If `must_hold` is set and a member runs etcd, it fails with
+// `refused`.
 Result<void> check_revocation_holds(Issuer& issuer, Client& client, const std::string& name,
                                     bool must_hold);
 

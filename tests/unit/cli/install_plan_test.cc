@@ -99,9 +99,9 @@ TEST(ServerStartTest, ClearsTheStartLimitOfSystemdFirstAndPrintsNothingForThat) 
 }
 
 TEST(RestoreTimeTest, RefusesAnIdThatIsOldOrAhead) {
-  const RestoreTarget target{.machine = {.now = 1'800'000'000}};
+  const RestoreTarget target{.host = {.now = 1'800'000'000}};
   const auto plan_at = [&](std::time_t offset_s, bool is_unfinished = false) {
-    const std::string id = restore_id(target.machine.now + offset_s, {}, target);
+    const std::string id = restore_id(target.host.now + offset_s, {}, target);
     return plan_restore(id, target, {.marked_id = is_unfinished ? id : ""}, true).has_value();
   };
   EXPECT_TRUE(plan_at(-3000));
@@ -112,7 +112,7 @@ TEST(RestoreTimeTest, RefusesAnIdThatIsOldOrAhead) {
 
 TEST(RestoreTimeTest, AMemberTakesTheIdThatItOffersWhateverAClockHasLeftBehind) {
   constexpr std::time_t kNow = 1'800'000'000;
-  const RestoreTarget target{.machine = {.now = kNow}};
+  const RestoreTarget target{.host = {.now = kNow}};
   for (const std::time_t ahead_s : {-7200, 0, 1, 299, 300, 301, 7200}) {
     const std::string earlier = std::to_string(kNow + ahead_s) + "-0";
     for (const RestoreFacts& facts :

@@ -14,7 +14,7 @@
 #include "conclave/cli/args/requests.h"
 #include "conclave/cli/format/account_text.h"
 #include "conclave/cli/verbs/api_calls.h"
-#include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/cli/verbs/recipe_permissions.h"
 
 namespace conclave::cli {
 namespace {
@@ -237,7 +237,7 @@ int grant_for_commands(const Arguments& arguments) {
   if (const auto granted = setup::grant_permissions(*client, role, *permissions); !granted)
     return fail(of_store(granted.error()));
   std::string text = "Role " + role + " updated\n";
-  for (const setup::Right& right : *permissions) text += "  " + right.text() + "\n";
+  for (const setup::Permission& permission : *permissions) text += "  " + permission.text() + "\n";
   return print(text);
 }
 

@@ -21,8 +21,8 @@ inline constexpr TextFlag kPasswordFlag{"password", ValueKind::password};
 inline constexpr TextFlag kPasswordFileFlag{"password-file", ValueKind::path};
 inline constexpr BooleanFlag kHelpFlag{"help"};
 
-// Only some verbs accept these flags, but the parser, the hints and the table of rights read them
-// too. Code that may run for any verb must call Arguments::takes() before reading such a flag.
+// Only some verbs accept these flags, but the parser, the hints and the table of permissions read
+// them too. Code that may run for any verb must call Arguments::takes() before reading such a flag.
 inline constexpr ListFlag kAlsoFlag{"also", ValueKind::exclusive_name};
 inline constexpr TextFlag kDestPasswordFileFlag{"dest-password-file", ValueKind::path};
 inline constexpr TextFlag kDestUserFlag{"dest-user", ValueKind::login};

@@ -7,7 +7,7 @@
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/cli/verbs/recipe_permissions.h"
 #include "conclave/pipe/serve.h"
 
 namespace conclave::cli {

@@ -7,7 +7,7 @@
 #include "conclave/cli/args/requests.h"
 #include "conclave/cli/args/txn_script.h"
 #include "conclave/cli/verbs/api_calls.h"
-#include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/cli/verbs/recipe_permissions.h"
 
 namespace conclave::cli {
 namespace {

@@ -12,7 +12,7 @@
 #include "conclave/cli/rollout/plan_flags.h"
 #include "conclave/cli/rollout/rollout_text.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/cli/verbs/recipe_permissions.h"
 #include "conclave/rollout/orders/orders.h"
 #include "conclave/rollout/plan/windows.h"
 #include "conclave/rollout/rollout.h"

@@ -6,7 +6,7 @@
 #include "conclave/cli/args/shared_flags.h"
 #include "conclave/cli/format/table.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/cli/verbs/recipe_permissions.h"
 #include "conclave/setup/install.h"
 #include "conclave/setup/issuing.h"
 #include "conclave/setup/members.h"

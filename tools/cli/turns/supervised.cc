@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/cli/verbs/recipe_permissions.h"
 
 namespace conclave::cli {
 namespace {

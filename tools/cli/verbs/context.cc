@@ -26,7 +26,7 @@
 #include "conclave/cli/args/requests.h"
 #include "conclave/cli/args/secrets.h"
 #include "conclave/cli/format/text.h"
-#include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/cli/verbs/recipe_permissions.h"
 #include "conclave/client/core/failure_text.h"
 #include "conclave/client/endpoint.h"
 #include "conclave/client/grpc/process_settings.h"

@@ -17,7 +17,7 @@ namespace conclave::cli {
 // Call this before any thread starts.
 void explain_failures_with(std::string unread_variables);
 // If stderr is a terminal and --quiet is not given, this enables the UnreachableNotice.
-// fail() then names the rights that `arguments` need, so these must live until the process ends.
+// fail() then names the permissions that `arguments` need, so `arguments` must never be destroyed.
 // To be called before any thread starts.
 void comment_on_connecting(const Arguments& arguments);
 // Prints the error on one line of stderr, and returns the corresponding exit status.

@@ -1,4 +1,4 @@
-#include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/cli/verbs/recipe_permissions.h"
 
 #include <algorithm>
 #include <exception>
@@ -23,7 +23,7 @@
 namespace conclave::cli {
 namespace {
 
-using setup::Right;
+using setup::Permission;
 
 // Stands for an operand that a line of --for leaves out.
 constexpr char kOmittedOperand[] = "OMITTED:1";
@@ -31,7 +31,7 @@ constexpr char kOmittedOperand[] = "OMITTED:1";
 // Collects the permissions that one command needs.
 struct Needs {
   const Arguments& command;
-  std::vector<Right> rights{};
+  std::vector<Permission> permissions{};
   bool lacks_name = false;
 
   std::string name() {
@@ -45,7 +45,7 @@ struct Needs {
   }
 
   void prefix(const std::string& key, bool reads, bool writes) {
-    add_permission(rights,
+    add_permission(permissions,
                    {reads, writes, key.empty() ? std::string(1, '\0') : key, prefix_end(key)});
   }
   void read(const std::string& key) { prefix(key, true, false); }
@@ -76,7 +76,7 @@ void needs_of_election(Needs& needs) {
   if (needs.has(kLeaderFlag) || needs.has(kElectListenFlag)) {
     const election::Keys keys(needs.name());
     needs.read(keys.queue);
-    add_permission(needs.rights, {true, false, keys.root, keys.roster});
+    add_permission(needs.permissions, {true, false, keys.root, keys.roster});
     return;
   }
   needs_of_item(needs);
@@ -92,13 +92,13 @@ void needs_of_host(Needs& needs, const std::string& plan) {
   const rollout::Keys keys(plan);
   needs.read(keys.root);
   for (const auto& [first, end] : keys.host_ranges())
-    add_permission(needs.rights, {false, true, first, end});
+    add_permission(needs.permissions, {false, true, first, end});
   needs.read(registry::registry_prefix());
 }
 
 void needs_of_fleetlock(Needs& needs) {
   for (const std::string& group : needs.command.list(kGroupsFlag)) needs_of_host(needs, group);
-  needs.lacks_name = needs.rights.empty();
+  needs.lacks_name = needs.permissions.empty();
 }
 
 void needs_of_instance(Needs& needs) {
@@ -133,7 +133,7 @@ void needs_of_range(Needs& needs) {
     return;
   const auto range = key_range(needs.command, 0);
   needs.lacks_name = range.key.empty();  // the empty prefix stands for all keys
-  add_permission(needs.rights,
+  add_permission(needs.permissions,
                  {true, needs.command.verb->name == "del", range.key, range.range_end});
 }
 
@@ -177,7 +177,7 @@ constexpr PermissionsRow kPermissionsTable[] = {
     {"watch", needs_of_range},
     {"put",
      [](Needs& needs) {
-       add_permission(needs.rights, {true, true, needs.name()});
+       add_permission(needs.permissions, {true, true, needs.name()});
      }},
     {"status", [](Needs&) {}},
     {"hosts", [](Needs&) {}},
@@ -208,7 +208,8 @@ Result<Arguments> parse_loosely(std::vector<std::string> words) {
   return as_given;
 }
 
-Result<std::vector<Right>> permissions_of_line(const std::string& line, std::string key_namespace) {
+Result<std::vector<Permission>> permissions_of_line(const std::string& line,
+                                                    std::string key_namespace) {
   std::vector<std::string> words;
   try {
     words = boost::program_options::split_unix(line);
@@ -225,25 +226,27 @@ Result<std::vector<Right>> permissions_of_line(const std::string& line, std::str
   row->collect(needs);
   if (needs.lacks_name) return usage_error("it needs the name of what it works on");
   // The keys of the lock "+elect" would be those of all elections.
-  const auto is_foreign = [](const Right& right) { return right.key.starts_with('+'); };
+  const auto is_foreign = [](const Permission& permission) {
+    return permission.key.starts_with('+');
+  };
   if (((row->verb == "lock" || row->verb == "unlock") &&
-       std::ranges::any_of(needs.rights, is_foreign)) ||
-      (row->verb == "elect" && is_foreign(needs.rights.front()))) {
+       std::ranges::any_of(needs.permissions, is_foreign)) ||
+      (row->verb == "elect" && is_foreign(needs.permissions.front()))) {
     return usage_error("a name that begins with + would give access to other recipes");
   }
   if (command->has(kNamespaceFlag)) key_namespace = command->get(kNamespaceFlag);
-  for (Right& right : needs.rights) right = right.within(key_namespace);
-  return needs.rights;
+  for (Permission& permission : needs.permissions) permission = permission.within(key_namespace);
+  return needs.permissions;
 }
 
-Error with_grants(Error error, const char* who, const std::vector<Right>& rights,
+Error with_grants(Error error, const char* who, const std::vector<Permission>& permissions,
                   const std::string& key_namespace) {
   if (error.reason != ErrorReason::missing_right) return error;
   std::string lead = std::string("; ") + who + " needs: ";
-  for (const Right& right : rights) {
+  for (const Permission& permission : permissions) {
     error.message.append(std::exchange(lead, " && "))
         .append("conclave role grant-permission ROLE ")
-        .append(right.within(key_namespace).text());
+        .append(permission.within(key_namespace).text());
   }
   // Drop Error::reason, so that callers do not add the advice again.
   return {error.code, error.message};
@@ -267,8 +270,8 @@ std::string setup_line_for(const Arguments& command) {
     for (const int count : {2, 1}) {
       std::vector<std::string> fewer = words;
       fewer.erase(fewer.begin() + at, fewer.begin() + std::min(at + count, std::ssize(words)));
-      const auto rights = permissions_of_line(joined(fewer, " "), "");
-      if (rights && *rights == *wanted) words = fewer;
+      const auto permissions = permissions_of_line(joined(fewer, " "), "");
+      if (permissions && *permissions == *wanted) words = fewer;
     }
   }
   return "conclave setup client " + name + " --for " + shell_word(joined(words, " "));
@@ -276,14 +279,15 @@ std::string setup_line_for(const Arguments& command) {
 
 }  // namespace
 
-Result<std::vector<Right>> permissions_for(const std::vector<std::string>& lines,
-                                           const std::string& key_namespace) {
-  std::vector<Right> all;
+Result<std::vector<Permission>> permissions_for(const std::vector<std::string>& lines,
+                                                const std::string& key_namespace) {
+  std::vector<Permission> all;
   for (const std::string& line : lines) {
-    const Result<std::vector<Right>> rights = permissions_of_line(line, key_namespace);
-    if (!rights)
-      return usage_error("--for " + shell_word(printable(line)) + ": " + rights.error().message);
-    for (const Right& right : *rights) add_permission(all, right);
+    const Result<std::vector<Permission>> permissions = permissions_of_line(line, key_namespace);
+    if (!permissions)
+      return usage_error("--for " + shell_word(printable(line)) + ": " +
+                         permissions.error().message);
+    for (const Permission& permission : *permissions) add_permission(all, permission);
   }
   if (!lines.empty() && all.empty()) {
     return usage_error(
@@ -303,30 +307,31 @@ Error with_needed_permissions(const Arguments& arguments, Error error) {
     return {error.code,
             error.message + "; run on your workstation what this machine needs: " + line};
   if (!needs.lacks_name)
-    return with_grants(std::move(error), row->who, needs.rights, key_namespace);
+    return with_grants(std::move(error), row->who, needs.permissions, key_namespace);
   if (!needs.only_looks()) return error;
   // This command lists all items. The queues of locks and elections can be anywhere.
   Needs listing{arguments};
   listing.read(row->verb == "elect" ? "" : std::string(arguments.verb->recipe->root));
-  return with_grants(std::move(error), row->who, listing.rights, key_namespace);
+  return with_grants(std::move(error), row->who, listing.permissions, key_namespace);
 }
 
 Error with_needed_permissions(const etcdserverpb::TxnRequest& txn, const std::string& key_namespace,
                               Error error) {
-  std::vector<Right> rights;
-  const auto add = [&rights](const auto& range, bool writes) {
-    add_permission(rights, {true, writes, range.key(), range.range_end()});
+  std::vector<Permission> permissions;
+  const auto add = [&permissions](const auto& range, bool writes) {
+    add_permission(permissions, {true, writes, range.key(), range.range_end()});
   };
   for (const auto& compare : txn.compare()) add(compare, false);
   // The store checks both branches before it knows which one runs.
   for (const auto* branch : {&txn.success(), &txn.failure()}) {
     for (const auto& step : *branch) {
-      if (step.has_request_put()) add_permission(rights, {true, true, step.request_put().key()});
+      if (step.has_request_put())
+        add_permission(permissions, {true, true, step.request_put().key()});
       if (step.has_request_range()) add(step.request_range(), false);
       if (step.has_request_delete_range()) add(step.request_delete_range(), true);
     }
   }
-  return with_grants(std::move(error), "the user", rights, key_namespace);
+  return with_grants(std::move(error), "the user", permissions, key_namespace);
 }
 
 Error with_needed_permissions(const std::vector<std::string>& words, Error error) {

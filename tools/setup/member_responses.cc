@@ -1,4 +1,4 @@
-#include "conclave/setup/member_answers.h"
+#include "conclave/setup/member_responses.h"
 
 #include <algorithm>
 #include <map>

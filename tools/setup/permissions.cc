@@ -1,4 +1,4 @@
-#include "conclave/setup/rights.h"
+#include "conclave/setup/permissions.h"
 
 #include <algorithm>
 
@@ -16,7 +16,7 @@ std::string single_quoted(const std::string& key) {
 
 }  // namespace
 
-std::string Right::text() const {
+std::string Permission::text() const {
   const std::string type = std::string(reads ? "read" : "") + (writes ? "write " : " ");
   const std::string open_end = prefix_end("");
   if (key == open_end && range_end == open_end) return type + "'' --prefix";
@@ -26,7 +26,7 @@ std::string Right::text() const {
   return words + " " + (range_end == prefix_end(key) ? "--prefix" : single_quoted(range_end));
 }
 
-Right Right::within(const std::string& key_namespace) const {
+Permission Permission::within(const std::string& key_namespace) const {
   if (key_namespace.empty()) return *this;
   const std::string open_end = prefix_end("");
   if (range_end.empty()) return {reads, writes, key_namespace + key};
@@ -34,47 +34,45 @@ Right Right::within(const std::string& key_namespace) const {
           range_end == open_end ? prefix_end(key_namespace) : key_namespace + range_end};
 }
 
-Right add_permission(std::vector<Right>& permissions, const Right& more) {
-  for (Right& right : permissions) {
-    if (right.key != more.key || right.range_end != more.range_end) continue;
-    right.reads |= more.reads;
-    right.writes |= more.writes;
-    return right;
+Permission add_permission(std::vector<Permission>& permissions, const Permission& more) {
+  for (Permission& permission : permissions) {
+    if (permission.key != more.key || permission.range_end != more.range_end) continue;
+    permission.reads |= more.reads;
+    permission.writes |= more.writes;
+    return permission;
   }
   return permissions.emplace_back(more);
 }
 
-Result<std::vector<Right>> rights_of(Client& client, const std::string& role) {
-  using authpb::Permission;
+Result<std::vector<Permission>> permissions_of(Client& client, const std::string& role) {
   etcdserverpb::AuthRoleGetRequest question;
   question.set_role(role);
   const auto stored = client::call<api::RoleGetCall>(client, question);
   if (!stored) return stored.error();
-  std::vector<Right> all;
-  for (const Permission& one : stored->perm()) {
-    add_permission(all, {one.permtype() != Permission::WRITE, one.permtype() != Permission::READ,
-                         one.key(), one.range_end()});
+  std::vector<Permission> all;
+  for (const authpb::Permission& one : stored->perm()) {
+    add_permission(all, {one.permtype() != authpb::Permission::WRITE,
+                         one.permtype() != authpb::Permission::READ, one.key(), one.range_end()});
   }
   return all;
 }
 
-Result<std::vector<Right>> grant_permissions(Client& client, const std::string& role,
-                                             const std::vector<Right>& permissions) {
-  using authpb::Permission;
-  const Result<std::vector<Right>> stored = rights_of(client, role);
+Result<std::vector<Permission>> grant_permissions(Client& client, const std::string& role,
+                                                  const std::vector<Permission>& permissions) {
+  const Result<std::vector<Permission>> stored = permissions_of(client, role);
   if (!stored) return stored.error();
-  const std::vector<Right>& before = *stored;
-  std::vector<Right> all = before;
-  for (const Right& wanted : permissions) {
-    const Right right = add_permission(all, wanted);
-    if (std::ranges::count(before, right) > 0) continue;
+  const std::vector<Permission>& before = *stored;
+  std::vector<Permission> all = before;
+  for (const Permission& wanted : permissions) {
+    const Permission permission = add_permission(all, wanted);
+    if (std::ranges::count(before, permission) > 0) continue;
     etcdserverpb::AuthRoleGrantPermissionRequest grant;
     grant.set_name(role);
-    grant.mutable_perm()->set_key(right.key);
-    grant.mutable_perm()->set_range_end(right.range_end);
-    grant.mutable_perm()->set_permtype(!right.writes ? Permission::READ
-                                       : right.reads ? Permission::READWRITE
-                                                     : Permission::WRITE);
+    grant.mutable_perm()->set_key(permission.key);
+    grant.mutable_perm()->set_range_end(permission.range_end);
+    grant.mutable_perm()->set_permtype(!permission.writes ? authpb::Permission::READ
+                                       : permission.reads ? authpb::Permission::READWRITE
+                                                          : authpb::Permission::WRITE);
     if (const auto done = client::call<api::RoleGrantPermissionCall>(client, grant); !done)
       return done.error();
   }
