@@ -56,6 +56,7 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   void resign();
   // The election as the candidate has last read it. Null while it is being read.
   const Snapshot* snapshot() const { return machine_.snapshot(); }
+  bool is_status_stored() const { return machine_.is_status_stored(); }
 
  private:
   friend Driver;

@@ -63,6 +63,7 @@ class CandidateMachine {
   std::vector<CandidateAction> take_actions();
   Instant timer() const;
   const Snapshot* snapshot() const { return context_.reader.snapshot(); }
+  bool is_status_stored() const { return session_.is_written(); }
   std::string arriving_key() const { return pause_.arriving_key(); }
 
  private:

@@ -258,10 +258,10 @@ class OnConclaved(Folders):
         self.assertNotEqual(memory()["mod_revision"], before["mod_revision"])
         self.assertEqual(memory()["value"], before["value"])
 
-    def test_a_bare_command_with_the_value_of_a_replica_gets_a_hint(self) -> None:
+    def test_a_bare_command_with_the_value_of_a_replica_says_why_it_waits(self) -> None:
         self.two(self.monitored())
         self.conclave("elect", "db", B)
-        self.logs(f"you may mean: conclave elect db --hand-over {B}\n")
+        self.logs("not campaigning: it has neither hooks nor a position")
 
     def test_a_position_that_was_not_asked_for_is_not_used(self) -> None:
         self.campaign(A, "--hooks", self.monitored("while echo ok 4711; do sleep 0.01; done"))

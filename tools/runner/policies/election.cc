@@ -1,25 +1,17 @@
-// Carries messages between the candidate's state machine (recipes/failover/candidate), which
-// decides who leads, and the part that runs a term: the hook guardian (tools/runner/hooks) or,
-// without hooks, the supervisor.
-
 #include "conclave/runner/policies/election.h"
 
 #include <algorithm>
-#include <chrono>
-#include <cstdint>
 #include <cstdlib>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <thread>
 #include <utility>
-#include <variant>
 
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "conclave/base/bytes.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/resources.h"
 #include "conclave/base/text/display.h"
@@ -28,7 +20,6 @@
 #include "conclave/failover/candidate/candidate_core.h"
 #include "conclave/failover/host/running_mark.h"
 #include "conclave/failover/rules/eligibility.h"
-#include "conclave/failover/stored/entries.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/hooks/candidacy.h"
 #include "conclave/runner/hooks/demotion_socket.h"
@@ -76,23 +67,89 @@ class MainThreadCalls {
   UniqueFd event_{needed_descriptor(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))};
 };
 
-// A user who types `conclave elect NAME VALUE` with the value of an existing candidate with hooks
-// probably wants a hand-over to it. An election without hooks has no records, and gets no hint.
-void hint_at_hand_over(Client& client, const std::string& name, const std::string& value) {
-  const std::string prefix = election::Keys(name).records;
-  const Result<GetResult> records = client.get(Get{.key = prefix, .range_end = prefix_end(prefix)});
-  if (!records) return;
-  const bool has_namesake = std::ranges::any_of(records->kvs, [&](const KeyValue& record) {
-    const std::optional<election::Entry> entry = election::Entry::decode(record.value);
-    return entry && entry->process.label == value &&
-           (entry->settings.rank_changes || entry->settings.must_follow);
-  });
-  if (!has_namesake) return;
-  remark(printable(
-      formatted("hint: {} is a candidate with hooks, and this command adds another one without; "
-                "you may mean: {}",
-                name_text(value), advised_command("elect", {name}, {{"--hand-over", value}}))));
-}
+// Carries messages between the candidate's state machine, which decides who leads, and the part
+// that runs a term. That is the supervisor or the hook guardian.
+class ElectionPolicy {
+ public:
+  ElectionPolicy(Supervisor& supervisor, const ElectionRequest& request, const PrintLeader& print)
+      : supervisor_(supervisor), request_(request), print_(print) {}
+
+ protected:
+  // Makes a callback for other threads, which calls a method of `target` on the main thread.
+  template <class Target, class Method>
+  auto on_main_thread(Target* target, Method method) {
+    return [target, method, calls = calls_](const auto&... arguments) {
+      calls->post([target, method, arguments...] { (target->*method)(arguments...); });
+    };
+  }
+  // Does all that can fail. Call it before the candidate takes on any duty.
+  Result<void> prepare(election::CandidateConfig& config) {
+    SessionOptions options = supervisor_.session_options();
+    set_deadline(config, options, options_, config.service.has_guardian, BootClock::now());
+    const auto sessions = session::config_of(options);
+    if (!sessions) return sessions.error();
+    sessions_ = *sessions;
+    // The guardians have been forked by now, so none keeps a port after this process has ended.
+    if (!request_.failsafe_address) return {};
+    auto link = election::listen_for_failsafe(*request_.failsafe_address);
+    if (!link) return link.error();
+    link_ = *std::move(link);
+    return {};
+  }
+  // Starts the state machine. It fills in `listener.finished` and `listener.remark`.
+  void start(election::CandidateConfig config, election::CandidateListener listener) {
+    const auto mark = std::make_shared<const election::RunningMark>(
+        supervisor_.client().options().key_namespace + name_, config.value);
+    config.is_absent_here = [mark](std::int64_t pid) { return mark->is_absent(pid); };
+    election::recognize_predecessors(config, mark);
+    listener.finished = on_main_thread(this, &ElectionPolicy::on_finished);
+    listener.remark = on_main_thread(this, &ElectionPolicy::on_remark);
+    core_ = std::make_shared<CandidateCore>(supervisor_.client(), std::move(config), sessions_,
+                                            random_seed(), std::move(link_));
+    core_->post([listener](CandidateCore& core) { core.start(listener); });
+  }
+  static Leader own_key(const election::Order& lead, const session::Claim& turn) {
+    return {lead.key, lead.value, lead.fence, turn.session().lease(), lead.fence.revision};
+  }
+  // Explains a failed release of the leadership, and returns how the process exits.
+  Result<Outcome> after_release(const Result<Outcome>& ended, bool is_of_command = true) const {
+    const std::optional<Error>& error = finished_.value().error;
+    if (!error) return ended;
+    if (error->code != Errc::not_held || options_.command.empty()) {
+      remark(what_ + " is released only when its lease expires: " + error->message);
+      return ended;
+    }
+    // The leadership was taken away before we could notice, so COMMAND may have run without it.
+    if (is_of_command && ended && ended->status == 0 && ended->signal == 0) return *error;
+    return ended;
+  }
+  Error error_of_wait() const {
+    return finished_.value().error.value_or(Error{Errc::cancelled, "cancelled"});
+  }
+  Outcome wait_failed(Error error) const {
+    // The command line is already validated, so the store's "invalid argument" is not a usage error.
+    if (error.code == Errc::invalid_argument) error.code = Errc::refused;
+    return supervisor_.wait_failed(
+        what_, error, [this] { return obstacle_in_queue(supervisor_.client(), name_, what_); });
+  }
+
+  Supervisor& supervisor_;
+  const ElectionRequest& request_;
+  const PrintLeader& print_;
+  const SupervisorOptions& options_ = supervisor_.options();
+  const std::string& name_ = request_.candidate.name;
+  const std::string what_ = "the leadership " + name_text(name_);
+  std::shared_ptr<MainThreadCalls> calls_ = std::make_shared<MainThreadCalls>();
+  std::shared_ptr<election::CandidateCore> core_;
+  std::optional<election::Finished> finished_;
+
+ private:
+  void on_finished(const election::Finished& finished) { finished_ = finished; }
+  void on_remark(const std::string& text) { supervisor_.tell(printable(text)); }
+
+  session::SessionConfig sessions_;
+  std::unique_ptr<election::FailsafeLink> link_;  // until `core_` takes it over
+};
 
 // Makes a candidate without a hook guardian wait like `conclave lock`, and show its place in the
 // queue. The candidate's state machine retries after every store failure, so this class asks a
@@ -178,46 +235,158 @@ class ElectionWait {
   bool was_elected_ = false;
 };
 
-class ElectionPolicy final : CandidacyPort {
-  // Makes a callback for other threads, which calls `method` on the main thread.
-  template <class Method>
-  auto on_main_thread(Method method) {
-    return [this, method, calls = calls_](const auto&... arguments) {
-      calls->post([this, method, arguments...] { (this->*method)(arguments...); });
-    };
-  }
-
+// Without hooks the supervisor holds the leadership as it holds a lock, so that COMMAND has the
+// terminal and gets the signals. Such a candidate leads for one term at most.
+class SingleTermPolicy final : public ElectionPolicy {
  public:
-  ElectionPolicy(Supervisor& supervisor, const ElectionRequest& request, const PrintLeader& print,
-                 CandidateProcesses& processes)
-      : supervisor_(supervisor),
-        options_(supervisor.options()),
-        request_(request),
-        print_(print),
-        processes_(processes),
-        hooks_(processes.hooks),
-        name_(request.candidate.name),
-        what_("the leadership " + name_text(name_)),
-        candidacy_(*this, {.what = what_,
-                           .stays = request.candidate.stays(),
-                           .has_command = !options_.command.empty(),
-                           .has_demote_hook = !request.hooks.on_demote.empty(),
-                           .rise = request.check.pace.rise,
-                           .fall = request.check.pace.fall}),
-        note_keeper_(request.check.pace.fall) {
-    if (!hooks_) wait_.emplace(supervisor, name_, what_);
-  }
+  using ElectionPolicy::ElectionPolicy;
 
   Result<Outcome> run(election::CandidateConfig config) {
-    SessionOptions session_options = supervisor_.session_options();
-    set_deadline(config, session_options, options_, hooks_.has_value(), BootClock::now());
-    const auto sessions = session::config_of(session_options);
-    if (!sessions) return sessions.error();
-    // The guardians have been forked by now, so none keeps the port after this process has ended.
-    Result<std::unique_ptr<election::FailsafeLink>> link =
-        std::unique_ptr<election::FailsafeLink>();
-    if (request_.failsafe_address) link = election::listen_for_failsafe(*request_.failsafe_address);
-    if (!link) return link.error();
+    if (const Result<void> prepared = prepare(config); !prepared) return prepared.error();
+    start(config, listener());
+    for (;;) {
+      while (const auto signal = supervisor_.next_signal()) {
+        if (signal_ != 0 || !asks_for_end(*signal)) continue;
+        signal_ = *signal;
+        core_->post(&CandidateCore::quit);
+      }
+      for (const auto& call : calls_->take()) call();
+      if (finished_) return outcome();
+      if (signal_ == 0 && !wait_.check_place()) core_->post(&CandidateCore::quit);
+      supervisor_.sleep(extend_interval_for(options_.ttl), {calls_->fd()});
+    }
+  }
+
+ private:
+  election::CandidateListener listener() {
+    const auto order = [this, lead = on_main_thread(this, &SingleTermPolicy::on_elected)](
+                           const Order& given, const std::shared_ptr<session::Claim>& turn) {
+      if (given.kind == Order::Kind::lead) lead(given, turn);
+      if (given.kind != Order::Kind::stop) return;
+      if (given.reason == StopReason::lost) lost_.request_stop();
+      if (given.reason == StopReason::hand_over) asked_back_.request_stop();
+      if (given.reason == StopReason::out_of_time) out_of_time_.request_stop();
+    };
+    return {.order = order,
+            .waiting = on_main_thread(&wait_, &ElectionWait::on_waiting),
+            .trouble = on_main_thread(this, &SingleTermPolicy::on_trouble)};
+  }
+  void on_trouble(const Error& error) {
+    if (!wait_.on_trouble(error)) core_->post(&CandidateCore::quit);
+  }
+  void on_elected(const Order& order, const std::shared_ptr<session::Claim>& turn) {
+    wait_.on_elected();
+    if (signal_ == 0) term_outcome_ = hold_term(order, turn);
+    core_->post(&CandidateCore::resign);
+  }
+
+  // Blocks until the term is over.
+  Result<Outcome> hold_term(const Order& order, const std::shared_ptr<session::Claim>& turn) {
+    core_->post([](CandidateCore& core) { core.on_report(election::Report::promoted); });
+    HeldTurn held{
+        .what = what_,
+        // Once the state machine has ended the term, a late renewal must not save COMMAND.
+        .valid_until =
+            [&, last = Instant{}]() mutable {
+              if (!out_of_time_.stop_requested()) last = turn->valid_until();
+              return last;
+            },
+        .lost = lost_.get_token(),
+        .asked_back = asked_back_.get_token(),
+        .environment = fence_variables(order.key, order.fence, "CONCLAVE_ELECTION_NAME", name_)};
+    pass_on_holds(options_, {order.key}, held.environment);
+    if (options_.command.empty()) {
+      const int status = print_(supervisor_.client(), own_key(order, *turn));
+      const Result<void> kept = status == 0 ? supervisor_.hold_until_signal(held) : Result<void>();
+      is_cut_off_ = !kept;
+      if (!kept) return kept.error();
+      return Outcome{.status = status};
+    }
+    const CommandEnd end = supervisor_.run_command(held);
+    is_cut_off_ = is_cut_off(end);
+    Outcome outcome = supervisor_.outcome_of(end, held);
+    if (is_cut_off_ && turn->lost().stop_requested()) {
+      const Result<void> reason = session::release(turn, std::chrono::seconds(1));
+      if (!reason) remark(reason.error().message);
+    }
+    return outcome;
+  }
+
+  Result<Outcome> outcome() const {
+    if (term_outcome_) return is_cut_off_ ? *term_outcome_ : after_release(*term_outcome_);
+    if (signal_ != 0) return Outcome{.signal = signal_};
+    return wait_failed(wait_.cause_of(error_of_wait()));
+  }
+
+  ElectionWait wait_{supervisor_, name_, what_};
+  int signal_ = 0;  // the first signal that has asked this process to exit
+  // The client's thread requests these stops, because hold_term() blocks the main thread.
+  std::stop_source lost_;
+  std::stop_source asked_back_;
+  std::stop_source out_of_time_;
+  std::optional<Result<Outcome>> term_outcome_;
+  bool is_cut_off_ = false;  // the term has ended by an outage or a loss
+};
+
+// Passes on what the checks and the hooks find out about the service, and logs each change.
+class ServiceReporter {
+ public:
+  ServiceReporter(const ElectionRequest& request, const std::shared_ptr<CandidateCore>& core,
+                  const std::vector<ServiceWatch>& watches)
+      : request_(request), core_(core), watches_(watches), keeper_(request.check.pace.fall) {}
+
+  const election::ServiceNotes& notes() const { return notes_; }
+  // Gives `input` to the NoteKeeper.
+  template <class Input, class... Arguments>
+  void note(Input input, const Arguments&... arguments) {
+    (keeper_.*input)(arguments...);
+    const election::ServiceNotes before = std::exchange(notes_, keeper_.notes());
+    notes_.can_set_copies = !request_.hooks.set_copies.empty();
+    if (notes_ == before) return;
+    if (core_) core_->post([notes = notes_](CandidateCore& core) { core.set_notes(notes); });
+    for (const std::string& text : notes_.warnings) {
+      if (!std::ranges::contains(before.warnings, text)) remark("warning: " + text);
+    }
+    if (notes_.cannot_reach_leader && !before.cannot_reach_leader) {
+      remark("warning: the service cannot reach its leader");
+    }
+  }
+  void on_peers(const std::vector<std::string>& values) {
+    if (std::exchange(peers_, values) == values) return;
+    for (const ServiceWatch& watch : watches_) {
+      if (watch.monitor) watch.monitor->set_peers(values);
+    }
+  }
+  void on_rank(std::uint64_t serial, const Result<std::int64_t>& number, const HookReport& report) {
+    const election::Rank rank = number ? election::Rank(*number) : election::Rank();
+    const election::Provenance provenance{report.history, report.is_own_history,
+                                          report.former_histories, report.replay_lag};
+    core_->post([=](CandidateCore& core) { core.set_rank(rank, serial, provenance); });
+    if (std::exchange(has_rank_, rank.has_value()) && !number) {
+      remark("--priority-from " + number.error().message +
+             (request_.candidate.max_lag ? "; not campaigning" : "; ranking last"));
+    }
+  }
+
+ private:
+  const ElectionRequest& request_;
+  const std::shared_ptr<CandidateCore>& core_;  // null until the candidate has started
+  const std::vector<ServiceWatch>& watches_;
+  NoteKeeper keeper_;
+  election::ServiceNotes notes_;    // the notes last passed to `core_`
+  std::vector<std::string> peers_;  // the peers last passed to the monitors
+  bool has_rank_ = true;            // the last run of --priority-from has printed a number
+};
+
+// A candidate whose hooks and COMMAND run in the hook guardian.
+class HookPolicy final : public ElectionPolicy, CandidacyPort {
+ public:
+  HookPolicy(Supervisor& supervisor, const ElectionRequest& request, const PrintLeader& print,
+             CandidateProcesses& processes)
+      : ElectionPolicy(supervisor, request, print), processes_(processes) {}
+
+  Result<Outcome> run(election::CandidateConfig config) {
+    if (const Result<void> prepared = prepare(config); !prepared) return prepared.error();
     if (!request_.hooks.on_demote.empty()) {
       const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
         config.initial.inherits_demotion =
@@ -226,39 +395,36 @@ class ElectionPolicy final : CandidacyPort {
       if (config.initial.inherits_demotion) candidacy_.inherit_demotion();
       if (signal != 0) return Outcome{.signal = signal};
     }
-    const auto mark = std::make_shared<const election::RunningMark>(
-        supervisor_.client().options().key_namespace + name_, config.value);
-    config.is_absent_here = [mark](std::int64_t pid) { return mark->is_absent(pid); };
-    election::recognize_predecessors(config, mark);
-    on_flaws(flaws_of(request_));
-    config.initial.notes = notes_;
-    core_ = std::make_shared<CandidateCore>(supervisor_.client(), std::move(config), *sessions,
-                                            random_seed(), *std::move(link));
-    core_->post([listener = listener()](CandidateCore& core) { core.start(listener); });
+    reporter_.note(&NoteKeeper::on_flaws, flaws_of(request_));
+    config.initial.notes = reporter_.notes();
+    start(config, {.order = on_main_thread(this, &HookPolicy::on_order),
+                   .waiting = on_main_thread(this, &HookPolicy::on_waiting),
+                   .trouble = on_main_thread(this, &HookPolicy::on_trouble),
+                   .read_position = on_main_thread(this, &HookPolicy::on_read_position),
+                   .deadline_extended = on_main_thread(this, &HookPolicy::on_deadline_extended)});
     checks_.emplace(
         request_, processes_,
-        ElectionChecks::Listener{.on_check = on_main_thread(&ElectionPolicy::on_check),
-                                 .on_rank = on_main_thread(&ElectionPolicy::on_rank),
-                                 .on_flaws = on_main_thread(&ElectionPolicy::on_flaws)});
+        ElectionChecks::Listener{.on_check = on_main_thread(this, &HookPolicy::on_check),
+                                 .on_rank = on_main_thread(&reporter_, &ServiceReporter::on_rank),
+                                 .on_flaws = on_main_thread(this, &HookPolicy::on_flaws)});
     for (;;) {
       while (const auto signal = supervisor_.next_signal()) candidacy_.on_signal(*signal);
       for (const auto& call : calls_->take()) call();
       if (finished_) return outcome(*finished_);
       attend_hooks();
-      if (checks_) checks_->expect(candidacy_.health().expectation());
-      if (wait_ && !candidacy_.is_signalled() && !wait_->check_place()) quit();
-      supervisor_.sleep(
-          turn_ || wait_ ? extend_interval_for(options_.ttl) : Duration(kIdleInterval),
-          {calls_->fd(), hooks_ ? hooks_->fd() : -1});
+      update_checks();
+      supervisor_.sleep(turn_ ? extend_interval_for(options_.ttl) : Duration(kIdleInterval),
+                        {calls_->fd(), hooks().fd()});
     }
   }
 
  private:
+  GuardedHooks& hooks() { return processes_.hooks.value(); }
   bool order_hooks(Order order) override {
     if (order.kind == Order::Kind::lead) order.valid_until = term_deadline();
     if (order.kind == Order::Kind::lead || order.kind == Order::Kind::detach)
       ordered_at_ = BootClock::now();
-    const bool is_sent = hooks_.value().order(order, variables(order));
+    const bool is_sent = hooks().order(order, variables(order));
     if (order.kind == Order::Kind::prepare)
       tell("preparing the hand-over to " + name_text(order.value));
     if (order.kind == Order::Kind::set_copies) {
@@ -271,12 +437,10 @@ class ElectionPolicy final : CandidacyPort {
     }
     return is_sent;
   }
-  void pass_signal(int signal) override {
-    if (hooks_) hooks_->pass_signal(signal);
-  }
+  void pass_signal(int signal) override { hooks().pass_signal(signal); }
   bool replace_guardian() override {
     if (!processes_.spare) return false;
-    hooks_ = std::exchange(processes_.spare, std::nullopt);
+    processes_.hooks = std::exchange(processes_.spare, std::nullopt);
     return true;
   }
   void report(election::Report what) override {
@@ -287,108 +451,32 @@ class ElectionPolicy final : CandidacyPort {
   void tell(const std::string& text) override { supervisor_.tell(text); }
   void warn(const std::string& text) override { remark(text); }
 
-  election::CandidateListener listener() {
-    const auto order = [this, pass_on = on_main_thread(&ElectionPolicy::on_order)](
-                           const Order& given, const std::shared_ptr<session::Claim>& turn) {
-      if (given.kind == Order::Kind::stop) {
-        if (given.reason == StopReason::lost) lost_.request_stop();
-        if (given.reason == StopReason::hand_over) asked_back_.request_stop();
-        if (given.reason == StopReason::out_of_time) out_of_time_.request_stop();
-      }
-      pass_on(given, turn);
-    };
-    return {.order = order,
-            .finished = on_main_thread(&ElectionPolicy::on_finished),
-            .waiting = on_main_thread(&ElectionPolicy::on_waiting),
-            .trouble = on_main_thread(&ElectionPolicy::on_trouble),
-            .read_position = on_main_thread(&ElectionPolicy::on_read_position),
-            .remark = on_main_thread(&ElectionPolicy::on_remark),
-            .deadline_extended = on_main_thread(&ElectionPolicy::on_deadline_extended)};
-  }
-  void on_waiting(const std::string& key) {
-    seek_namesake();
-    if (wait_) return wait_->on_waiting(key);
+  void on_waiting(const std::string& /*key*/) {
     if (!std::exchange(told_waiting_, true)) tell("waiting for " + what_);
   }
   void on_trouble(const Error& error) {
     // These errors end the candidacy, and are reported at the exit.
     if (error.code == Errc::timed_out || error.code == Errc::would_block) return;
-    if (!wait_) return tell(printable(error.message) + "; trying again");
-    if (!wait_->on_trouble(error)) quit();
+    tell(printable(error.message) + "; trying again");
   }
-  void on_finished(const election::Finished& finished) { finished_ = finished; }
-  void on_read_position(std::uint64_t serial) {
-    checks_.value().expect(candidacy_.health().expectation());
-    checks_.value().read_rank_now(serial);
-  }
+  void on_read_position(std::uint64_t serial) { update_checks().read_rank_now(serial); }
   void on_deadline_extended(Instant until) { promised_until_ = until; }
   // In failsafe mode, the peers' promises can extend the term beyond the session's validity.
   Instant term_deadline() const { return std::max(turn_->valid_until(), promised_until_); }
-  void on_remark(const std::string& text) {
-    tell(printable(text));
-    seek_namesake();
-  }
-  // This reads from the store, so it is called only once the candidate has to wait anyway.
-  void seek_namesake() {
-    if (hooks_ || !options_.command.empty() || std::exchange(has_sought_namesake_, true)) return;
-    hint_at_hand_over(supervisor_.client(), name_, request_.candidate.value);
-  }
-
   void on_order(const Order& order, const std::shared_ptr<session::Claim>& turn) {
     if (order.kind == Order::Kind::lead) {
       turn_ = turn;
-      leader_ = {order.key, order.value, order.fence, turn->session().lease(),
-                 order.fence.revision};
+      leader_ = own_key(order, *turn);
       told_waiting_ = false;
-      if (wait_) wait_->on_elected();
     }
-    if (hooks_) return candidacy_.on_order(order);
-    if (order.kind != Order::Kind::lead) return;
-    if (!candidacy_.is_signalled()) term_outcome_ = hold_term(order);
-    core_->post(&CandidateCore::resign);
-  }
-
-  // Without hooks the supervisor holds the leadership as it holds a lock, so that COMMAND has the
-  // terminal and gets the signals. Blocks until the term is over.
-  Result<Outcome> hold_term(const Order& order) {
-    report(election::Report::promoted);
-    Variables environment = variables(order);
-    pass_on_holds(options_, {order.key}, environment);
-    const HeldTurn held{
-        .what = what_,
-        // Once the state machine has ended the term, a late renewal must not save COMMAND.
-        .valid_until =
-            [this, last = Instant{}]() mutable {
-              if (!out_of_time_.stop_requested()) last = turn_->valid_until();
-              return last;
-            },
-        .lost = lost_.get_token(),
-        .asked_back = asked_back_.get_token(),
-        .environment = std::move(environment)};
-    if (options_.command.empty()) {
-      const int status = print_(supervisor_.client(), leader_);
-      const Result<void> kept = status == 0 ? supervisor_.hold_until_signal(held) : Result<void>();
-      is_cut_off_ = !kept;
-      if (!kept) return kept.error();
-      return Outcome{.status = status};
-    }
-    const CommandEnd end = supervisor_.run_command(held);
-    is_cut_off_ = is_cut_off(end);
-    Outcome outcome = supervisor_.outcome_of(end, held);
-    if (is_cut_off_ && turn_->lost().stop_requested()) {
-      const Result<void> reason = session::release(turn_, std::chrono::seconds(1));
-      if (!reason) remark(reason.error().message);
-    }
-    return outcome;
+    candidacy_.on_order(order);
   }
 
   void attend_hooks() {
-    if (!hooks_) return;
-    if (turn_) hooks_->extend(term_deadline());
-    while (const auto next = hooks_->next()) {
+    if (turn_) hooks().extend(term_deadline());
+    while (const auto next = hooks().next()) {
       if (const auto* end = std::get_if<GuardedHooks::HookEnd>(&*next)) {
-        note_keeper_.on_hook_end(end->job, end->report);
-        pass_on_notes();
+        reporter_.note(&NoteKeeper::on_hook_end, end->job, end->report);
       }
       const auto* const message = std::get_if<GuardedHooks::Message>(&*next);
       if (message == nullptr) continue;
@@ -406,7 +494,7 @@ class ElectionPolicy final : CandidacyPort {
       };
       static_cast<void>(try_to_start([&] { printer_ = std::jthread(print); }));
     }
-    if (hooks_->is_gone() && !candidacy_.on_guardian_killed()) exit_undemoted();
+    if (hooks().is_gone() && !candidacy_.on_guardian_killed()) exit_undemoted();
   }
 
   // No guardian is left to demote the service. Exit without revoking the lease, and store the
@@ -414,25 +502,21 @@ class ElectionPolicy final : CandidacyPort {
   // service.
   [[noreturn]] void exit_undemoted() {
     report(election::Report::demotion_failed);
-    const Get get{.key = election::Keys(name_).records +
-                         election::candidate_id(request_.candidate.value,
-                                                HolderInfo::of_this_process({}).host)};
-    for (const Instant until = BootClock::now() + kRecordingTimeMax; BootClock::now() < until;) {
-      const Result<GetResult> read = supervisor_.client().get(get);
-      if (!read || read->kvs.empty()) break;
-      const auto record = election::Entry::decode(read->kvs.front().value);
-      if (record && record->reason == election::Reason::demotion_fails) break;
-      std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    }
+    core_->post([](CandidateCore& core) {
+      const auto exit_if_stored = [&core] {
+        if (core.is_status_stored()) std::_Exit(EXIT_FAILURE);
+        return false;
+      };
+      core.add_wait({.attempt = exit_if_stored, .fail = [](const Error&) {}});
+    });
+    std::this_thread::sleep_for(kRecordingTimeMax);
     std::_Exit(EXIT_FAILURE);
   }
 
   void after_hook(election::Report report) {
     using enum election::Report;
-    if (checks_ && (report == promoted || report == followed || report == copies_set)) {
-      checks_->expect(candidacy_.health().expectation());
-      checks_->check_now();
-    }
+    if (report == promoted || report == followed || report == copies_set)
+      update_checks().check_now();
     const auto taken =
         std::chrono::floor<std::chrono::milliseconds>(BootClock::now() - ordered_at_);
     if ((report != promoted && report != detached) || taken < kLoggedHookTimeMin) return;
@@ -454,129 +538,69 @@ class ElectionPolicy final : CandidacyPort {
       }
       return all;
     }
-    Variables all = {{"CONCLAVE_ELECTION_NAME", name_}};
     // The history stores a term's fence but not its key, so test the fence.
-    const bool has_term = order.fence != Fence{} && order.kind != Order::Kind::detach;
-    if (has_term) {
-      all = fence_variables(order.key, order.fence, "CONCLAVE_ELECTION_NAME", name_);
-      if (order.kind == Order::Kind::follow) {
-        std::erase_if(all, [](const auto& each) { return each.first.starts_with("ETCD_LOCK_"); });
-      }
+    if (order.fence == Fence{} || order.kind == Order::Kind::detach)
+      return request_.with_hook_variables({});
+    Variables all = fence_variables(order.key, order.fence, "CONCLAVE_ELECTION_NAME", name_);
+    if (order.kind == Order::Kind::follow) {
+      std::erase_if(all, [](const auto& each) { return each.first.starts_with("ETCD_LOCK_"); });
     }
-    if (!hooks_) return all;
-    if (has_term) all.emplace_back("CONCLAVE_LEADER", order.value);
+    all.emplace_back("CONCLAVE_LEADER", order.value);
     return request_.with_hook_variables(std::move(all));
   }
 
+  // Tells the checks which role they should expect.
+  ElectionChecks& update_checks() {
+    checks_.value().expect(candidacy_.health().expectation());
+    return checks_.value();
+  }
   void on_check(std::uint64_t serial, const HookReport& report) {
     const bool counts_crash = candidacy_.health().counts_crash_at_once(
         {.is_fall_given = request_.is_fall_given,
          .wanted_copies = *request_.copies,
-         .reported_copies = report.copies != 0 ? report.copies : notes_.copies});
+         .reported_copies = report.copies != 0 ? report.copies : reporter_.notes().copies});
     const std::optional<bool> is_healthy = candidacy_.health().on_check(
         BootClock::now(), serial, report.error.empty(), report.has_crashed && counts_crash);
-    note_keeper_.on_check(report, candidacy_.health().is_healthy());
-    pass_on_notes();
+    reporter_.note(&NoteKeeper::on_check, report, candidacy_.health().is_healthy());
     if (!is_healthy) return;
     core_->post([is_healthy = *is_healthy](CandidateCore& core) { core.set_healthy(is_healthy); });
     tell(*is_healthy ? "healthy" : "not healthy: " + report.error);
   }
   void on_flaws(const HookFlaws& flaws) {
-    note_keeper_.on_flaws(flaws);
-    pass_on_notes();
-    if (core_) look_for_peers();
-  }
-  void pass_on_notes() {
-    const election::ServiceNotes before = std::exchange(notes_, note_keeper_.notes());
-    notes_.can_set_copies = !request_.hooks.set_copies.empty();
-    if (notes_ == before) return;
-    if (core_) core_->post([notes = notes_](CandidateCore& core) { core.set_notes(notes); });
-    for (const std::string& text : notes_.warnings) {
-      if (std::ranges::count(before.warnings, text) == 0) warn("warning: " + text);
-    }
-    if (notes_.cannot_reach_leader && !before.cannot_reach_leader) {
-      warn("warning: the service cannot reach its leader");
-    }
-  }
-  // Every few seconds is often enough for this, as monitors test their peers once a minute.
-  void look_for_peers() {
+    reporter_.note(&NoteKeeper::on_flaws, flaws);
+    // Every few seconds is often enough for this, as monitors test their peers once a minute.
     core_->post([value = request_.candidate.value,
-                 pass_on = on_main_thread(&ElectionPolicy::on_peers)](const CandidateCore& core) {
-      if (const election::Snapshot* snapshot = core.snapshot()) {
-        pass_on(election::possible_leaders(*snapshot, value));
-      }
+                 pass_on = on_main_thread(&reporter_, &ServiceReporter::on_peers)](
+                    const CandidateCore& core) {
+      if (core.snapshot() != nullptr) pass_on(election::possible_leaders(*core.snapshot(), value));
     });
-  }
-  void on_peers(const std::vector<std::string>& values) {
-    if (std::exchange(peers_, values) == values) return;
-    for (const ServiceWatch& watch : processes_.watches) {
-      if (watch.monitor) watch.monitor->set_peers(values);
-    }
-  }
-  void on_rank(std::uint64_t serial, const Result<std::int64_t>& number, const HookReport& report) {
-    const election::Rank rank = number ? election::Rank(*number) : election::Rank();
-    const election::Provenance provenance{report.history, report.is_own_history,
-                                          report.former_histories, report.replay_lag};
-    core_->post([=](CandidateCore& core) { core.set_rank(rank, serial, provenance); });
-    if (std::exchange(has_rank_, rank.has_value()) && !number) {
-      warn("--priority-from " + number.error().message +
-           (request_.candidate.max_lag ? "; not campaigning" : "; ranking last"));
-    }
   }
 
   Result<Outcome> outcome(const election::Finished& finished) {
     using Kind = CandidacyEnd::Kind;
     if (finished.lacks_flag) return Error{Errc::invalid_argument, finished.error.value().message};
-    const bool has_led = finished.last_term && (hooks_ || term_outcome_);
-    const std::optional<Error> failed_release =
-        has_led && !is_cut_off_ ? finished.error : std::nullopt;
-    // If the leadership was taken away before we could notice, COMMAND may have run without it.
-    const bool was_taken =
-        failed_release && failed_release->code == Errc::not_held && !options_.command.empty();
-    if (failed_release && !was_taken) {
-      remark(what_ + " is released only when its lease expires: " + failed_release->message);
-    }
-    const auto unless_taken = [&](const Result<Outcome>& ended) -> Result<Outcome> {
-      if (was_taken && ended && ended->status == 0 && ended->signal == 0) return *failed_release;
-      return ended;
-    };
-    if (term_outcome_) return unless_taken(*term_outcome_);
-    const CandidacyEnd end = candidacy_.finish(has_led ? finished.last_term : std::nullopt);
-    if (end.kind == Kind::of_command) {
-      return unless_taken(supervisor_.outcome_of(candidacy_.command_end()));
-    }
+    const CandidacyEnd end = candidacy_.finish(finished.last_term);
+    if (end.kind == Kind::of_command)
+      return after_release(supervisor_.outcome_of(candidacy_.command_end()));
     if (end.kind == Kind::gave_up && options_.quiet) {
       remark(formatted("gave up {}: {}", what_, stop_reason_text(finished.last_term.value())));
     }
+    if (finished.last_term) return after_release(end.outcome, /*is_of_command=*/false);
     if (end.kind != Kind::wait_failed) return end.outcome;
-    Error error = finished.error.value_or(Error{Errc::cancelled, "cancelled"});
-    if (wait_) error = wait_->cause_of(error);
-    // The command line is already validated, so the store's "invalid argument" is not a usage
-    // error.
-    if (error.code == Errc::invalid_argument) error.code = Errc::refused;
-    if (hooks_ && error.code == Errc::permission_denied) return error;
-    return supervisor_.wait_failed(
-        what_, error, [this] { return obstacle_in_queue(supervisor_.client(), name_, what_); });
+    if (error_of_wait().code == Errc::permission_denied) return error_of_wait();
+    return wait_failed(error_of_wait());
   }
 
-  Supervisor& supervisor_;
-  const SupervisorOptions& options_;
-  const ElectionRequest& request_;
-  const PrintLeader& print_;
   CandidateProcesses& processes_;
-  std::optional<GuardedHooks>& hooks_;
-  std::string name_;
-  std::string what_;
-  std::optional<ElectionWait> wait_;  // only without a hook guardian
+  Candidacy candidacy_{*this,
+                       {.what = what_,
+                        .stays = request_.candidate.stays(),
+                        .has_command = !options_.command.empty(),
+                        .has_demote_hook = !request_.hooks.on_demote.empty(),
+                        .rise = request_.check.pace.rise,
+                        .fall = request_.check.pace.fall}};
+  ServiceReporter reporter_{request_, core_, processes_.watches};
   bool told_waiting_ = false;
-  bool has_sought_namesake_ = false;
-  bool has_rank_ = true;  // the last run of --priority-from has printed a number
-  Candidacy candidacy_;
-  NoteKeeper note_keeper_;
-  election::ServiceNotes notes_;    // the notes last passed to `core_`
-  std::vector<std::string> peers_;  // the peers last passed to the monitors
-  std::shared_ptr<MainThreadCalls> calls_ = std::make_shared<MainThreadCalls>();
-  std::shared_ptr<CandidateCore> core_;
   std::shared_ptr<session::Claim> turn_;  // from the order to lead until the demotion
   Leader leader_;                         // this candidate in its latest term
   Fence followed_;                        // the fence in the latest order to follow or to detach
@@ -584,14 +608,6 @@ class ElectionPolicy final : CandidacyPort {
   Instant promised_until_{};
   std::optional<ElectionChecks> checks_;
   std::jthread printer_;
-  std::optional<election::Finished> finished_;
-
-  // For hold_term(). The client's thread requests the stops, since the main thread is blocked.
-  std::stop_source lost_;
-  std::stop_source asked_back_;
-  std::stop_source out_of_time_;
-  std::optional<Result<Outcome>> term_outcome_;
-  bool is_cut_off_ = false;  // the term has ended by an outage or a loss
 };
 
 }  // namespace
@@ -609,7 +625,8 @@ Result<Outcome> run_candidate(const SupervisorOptions& options, const ElectionRe
     return forked.error();
   }
   return supervisor.run([&](Supervisor&) {
-    return ElectionPolicy(supervisor, request, print, *processes).run(*config);
+    return processes->hooks ? HookPolicy(supervisor, request, print, *processes).run(*config)
+                            : SingleTermPolicy(supervisor, request, print).run(*config);
   });
 }
 
