@@ -27,25 +27,24 @@ namespace {
 
 constexpr Duration kOwnRequestTimeout = std::chrono::seconds(5);
 
-Result<HandOver> run_hand_over(Store& store, HandOverConfig config,
-                               const HandOverOptions& options) {
+// Runs an operator's command until it ends.
+template <class Machine, class Config, class Options>
+Result<typename Machine::Value> run_action(
+    Store& store, Config config, const Options& options,
+    const std::function<void(const typename Machine::Fact&)>& on_event = [](const auto&) {}) {
   config.force = options.force;
-  config.drained_host = options.drained_host;
-  config.key_namespace = store.key_namespace();
   config.deadline = options.deadline.value_or(Instant::max());
-  const auto warn = [&](const HandOverMachine::Fact& event) {
-    if (options.on_warning) options.on_warning(std::get<HandOverWarning>(event).text);
-  };
-  return machine::run_operation(store, std::make_shared<HandOverMachine>(std::move(config)),
-                                options.stop, options.deadline, warn, /*keeps_deadline=*/true);
+  return machine::run_operation(store, std::make_shared<Machine>(std::move(config)), options.stop,
+                                options.deadline, on_event, /*keeps_deadline=*/true);
 }
 
-Result<PauseChange> run_pause(Store& store, PauseConfig config, const PauseOptions& options) {
-  config.force = options.force;
-  config.deadline = options.deadline.value_or(Instant::max());
-  return machine::run_operation(
-      store, std::make_shared<PauseMachine>(std::move(config)), options.stop, options.deadline,
-      [](const PauseMachine::Fact&) {}, /*keeps_deadline=*/true);
+Result<HandOver> run_hand_over(Store& store, HandOverConfig config,
+                               const HandOverOptions& options) {
+  config.drained_host = options.drained_host;
+  config.key_namespace = store.key_namespace();
+  return run_action<HandOverMachine>(store, std::move(config), options, [&](const auto& event) {
+    if (options.on_warning) options.on_warning(std::get<HandOverWarning>(event).text);
+  });
 }
 
 }  // namespace
@@ -234,22 +233,19 @@ Result<HandOver> Election::step_down(Store& store, const std::string& name,
 
 Result<PauseChange> Election::pause(Store& store, const std::string& name,
                                     const PauseOptions& options) {
-  return election::run_pause(store, {.name = name}, options);
+  return election::run_action<election::PauseMachine>(store, election::PauseConfig{name}, options);
 }
 
 Result<PauseChange> Election::resume(Store& store, const std::string& name,
                                      const PauseOptions& options) {
-  return election::run_pause(store, {.name = name, .resumes = true}, options);
+  const election::PauseConfig config{.name = name, .resumes = true};
+  return election::run_action<election::PauseMachine>(store, config, options);
 }
 
 Result<GoneAlone> Election::go_alone(Store& store, const std::string& name,
                                      const GoAloneOptions& options) {
-  using election::GoAloneMachine;
-  election::GoAloneConfig config{
-      .name = name, .force = options.force, .deadline = options.deadline.value_or(Instant::max())};
-  return machine::run_operation(
-      store, std::make_shared<GoAloneMachine>(std::move(config)), options.stop, options.deadline,
-      [](const GoAloneMachine::Fact&) {}, /*keeps_deadline=*/true);
+  return election::run_action<election::GoAloneMachine>(store, election::GoAloneConfig{name},
+                                                        options);
 }
 
 }  // namespace conclave

@@ -167,8 +167,8 @@ void add_leaders_warnings(std::vector<std::string>& warnings, const election::En
            other->candidate == leader.candidate && host_of(*other) != host_of(leader);
   };
   if (std::ranges::any_of(snapshot.running(), is_clone)) {
-    warnings.push_back("another machine has the same value and the host name " +
-                       leader.process.host + "; give each machine its own name");
+    warnings.push_back("another host has the same value and the name " + leader.process.host +
+                       "; give each host its own name");
   }
   if (leader.notes.copies == 0 && election::commits_with_too_few(leader.notes, leader.copies)) {
     warnings.emplace_back(

@@ -330,7 +330,7 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
   for (const CandidateStatus& one : status.candidates) {
     if (one.follow_runs) text += "; " + described(status, one);
   }
-  if (!status.absent.empty()) text += "; use --forget for a machine that is gone for good";
+  if (!status.absent.empty()) text += "; use --forget for a host that is gone for good";
   out.problem("no_successor", text);
   out.add_origin("");
   for (const CandidateStatus& one : status.absent) out.add_origin(one.contender.value);

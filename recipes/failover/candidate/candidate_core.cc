@@ -76,38 +76,10 @@ void CandidateCore::start(CandidateListener listener) {
   keep_alive();
   if (link_) {
     link_->start(executor(), machine::if_alive(*this, [this](const std::string& bytes) {
-                   if (stopped()) return;
-                   machine_.on_datagram(present(), bytes);
-                   run();
+                   if (!stopped()) input(&CandidateMachine::on_datagram, bytes);
                  }));
   }
-  machine_.on_timer(present());
-  run();
-}
-
-void CandidateCore::set_healthy(bool healthy) {
-  machine_.set_healthy(present(), healthy);
-  run();
-}
-
-void CandidateCore::set_notes(ServiceNotes notes) {
-  machine_.set_notes(present(), std::move(notes));
-  run();
-}
-
-void CandidateCore::set_rank(Rank rank, std::uint64_t serial, Provenance provenance) {
-  machine_.set_rank(present(), rank, serial, std::move(provenance));
-  run();
-}
-
-void CandidateCore::on_report(Report report, Fence followed) {
-  machine_.on_report(present(), report, followed);
-  run();
-}
-
-void CandidateCore::quit() {
-  machine_.quit(present());
-  run();
+  input(&CandidateMachine::on_timer);
 }
 
 void CandidateCore::resign() {
@@ -119,10 +91,6 @@ session::Moment CandidateCore::present() const {
   const bool valid = session_ && session_->valid();
   return {executor().now(), valid ? session_->renewed_until() : Instant{},
           executor().wall_clock_ms()};
-}
-
-void CandidateCore::before_answer() {
-  if (session_) session_->check_cluster();
 }
 
 void CandidateCore::report(OpenSession) {
@@ -202,10 +170,6 @@ void CandidateCore::report(Leave) {
                  later(turn_serial_, [](CandidateCore& self, const Result<void>& left) {
                    self.machine_.on_left(self.present(), left);
                  }));
-}
-
-void CandidateCore::report(const Order& order) {
-  listener_.order(order, order.kind == Order::Kind::lead ? turn_ : nullptr);
 }
 
 void CandidateCore::report(ExtendDeadline deadline) {

@@ -44,14 +44,18 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
 
   void post(std::function<void(CandidateCore&)> call);
   void start(CandidateListener listener);
-  void set_healthy(bool healthy);
+  void set_healthy(bool healthy) { input(&CandidateMachine::set_healthy, healthy); }
   // `serial` is the number of the last ReadPosition that the service got before it began its query.
-  void set_rank(Rank rank, std::uint64_t serial = 0, Provenance provenance = {});
-  void set_notes(ServiceNotes notes);
+  void set_rank(Rank rank, std::uint64_t serial = 0, const Provenance& provenance = {}) {
+    input(&CandidateMachine::set_rank, rank, serial, provenance);
+  }
+  void set_notes(const ServiceNotes& notes) { input(&CandidateMachine::set_notes, notes); }
   // In a report about following a leader, `followed` is that leader's fence. It identifies late
   // reports about an earlier leader. An empty fence stands for the latest leader.
-  void on_report(Report report, Fence followed = {});
-  void quit();
+  void on_report(Report report, Fence followed = {}) {
+    input(&CandidateMachine::on_report, report, followed);
+  }
+  void quit() { input(&CandidateMachine::quit); }
   // Like quit(), but for a service that has already stopped leading.
   void resign();
   // The election as the candidate has last read it. Null while it is being read.
@@ -62,13 +66,22 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   friend Driver;
   CandidateMachine& machine() { return machine_; }
   session::Moment present() const;
-  void before_answer();
+  void before_answer() {
+    if (session_) session_->check_cluster();
+  }
+  template <class Method, class... Arguments>
+  void input(Method method, const Arguments&... arguments) {
+    (machine_.*method)(present(), arguments...);
+    run();
+  }
 
   void report(OpenSession);
   void report(const CloseSession& close);
   void report(Enter enter);
   void report(Leave);
-  void report(const Order& order);
+  void report(const Order& order) {
+    listener_.order(order, order.kind == Order::Kind::lead ? turn_ : nullptr);
+  }
   void report(ReadPosition read) { listener_.read_position(read.serial); }
   void report(const Remark& remark) { listener_.remark(remark.text); }
   void report(const Trouble& trouble) { listener_.trouble(trouble.error); }

@@ -1,6 +1,7 @@
 #include "conclave/failover/candidate/candidate_machine.h"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <string>
 #include <utility>
@@ -27,21 +28,10 @@ constexpr Duration kLoggedWaitMin = std::chrono::seconds(1);
 constexpr Duration kLoggedVacancyMin = std::chrono::seconds(3);
 
 TermEnd term_end_of(StopReason reason, bool is_preempted) {
-  switch (reason) {
-    case StopReason::hand_over:
-      return is_preempted ? TermEnd::preempted : TermEnd::hand_over;
-    case StopReason::quit:
-      return TermEnd::quit;
-    case StopReason::unhealthy:
-      return TermEnd::unhealthy;
-    case StopReason::promotion_failed:
-      return TermEnd::promotion_failed;
-    case StopReason::out_of_time:
-      return TermEnd::cut_off;
-    case StopReason::lost:
-      break;
-  }
-  return TermEnd::lost;
+  using enum TermEnd;
+  constexpr std::array kEnds{hand_over, quit, unhealthy, promotion_failed, cut_off, lost};
+  const TermEnd end = kEnds.at(std::to_underlying(reason));
+  return end == hand_over && is_preempted ? preempted : end;
 }
 
 }  // namespace

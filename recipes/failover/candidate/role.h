@@ -13,6 +13,7 @@ namespace conclave::election {
 // demoted: the hooks of `conclave elect`, or the callbacks of a Candidate. The guardian is a
 // watchdog process that demotes the service if the candidate dies or misses its deadline.
 
+// From the least to the most urgent. Tables of texts are indexed by these values.
 enum class StopReason : std::uint8_t {
   hand_over,
   quit,

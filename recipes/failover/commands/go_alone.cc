@@ -19,22 +19,22 @@ void GoAloneMachine::step(Clocks clocks, const Snapshot& snapshot) {
 }
 
 void GoAloneMachine::ask(Clocks clocks, const Snapshot& snapshot) {
-  if (snapshot.history.pause) return refuse(Errc::would_block, config_.name + " is paused");
+  if (snapshot.history.pause) return fail(Errc::would_block, config_.name + " is paused");
   if (snapshot.pending_request() != nullptr) {
-    return refuse(Errc::would_block, "a hand-over is under way");
+    return fail(Errc::would_block, "a hand-over is under way");
   }
   const Place* leader = snapshot.acting_leader();
-  if (leader == nullptr) return refuse(Errc::not_found, "nobody leads " + config_.name);
+  if (leader == nullptr) return fail(Errc::not_found, "nobody leads " + config_.name);
   if (const std::string why = why_not_alone(snapshot); !why.empty()) {
-    return refuse(Errc::mismatch, why);
+    return fail(Errc::mismatch, why);
   }
   const Entry& entry = leader->entry.value();
   const std::string unbound = candidate_ignoring_copies(snapshot, entry);
   if (!unbound.empty() && !config_.force) {
-    return refuse(Errc::refused, unbound + " campaigns without --copies " +
-                                     std::to_string(entry.copies) +
-                                     ", so it could be promoted without the leader's writes; give "
-                                     "it that flag, --forget it, or accept the risk with --force");
+    return fail(Errc::refused, unbound + " campaigns without --copies " +
+                                   std::to_string(entry.copies) +
+                                   ", so it could be promoted without the leader's writes; give "
+                                   "it that flag, --forget it, or accept the risk with --force");
   }
   leader_key_ = leader->kv.key;
   earlier_request_ = snapshot.alone_revision;
@@ -76,28 +76,9 @@ void GoAloneMachine::check_outcome(Instant now, const Snapshot& snapshot) {
   send(now, snapshot, std::move(txn));
 }
 
-void GoAloneMachine::on_written(const Result<TxnResult>& response) {
-  if (response && response->succeeded) is_stored_ = true;
-}
-
-void GoAloneMachine::time_out() {
-  if (is_stored_) {
-    end(Error{Errc::timed_out,
-              "timed out: the leader has not confirmed yet; the request remains in effect"});
-  } else if (may_be_stored_ || is_sending()) {
-    end(Error{Errc::unknown_outcome, "no answer from the cluster; the request may have arrived"});
-  } else {
-    refuse(Errc::unavailable, why_unanswered());
-  }
-}
-
 void GoAloneMachine::give_up(Clocks, bool) {
-  if (!may_be_stored_ && !is_sending()) return refuse(Errc::cancelled, "cancelled");
+  if (!may_be_stored_ && !is_sending()) return fail(Errc::cancelled, "cancelled");
   end(Error{Errc::cancelled, "the wait was cancelled; the request may be in effect"});
-}
-
-void GoAloneMachine::refuse(Errc code, const std::string& why) {
-  end(Error{code, may_be_stored_ ? why : why + "; nothing was done"});
 }
 
 }  // namespace conclave::election

@@ -27,16 +27,12 @@ class GoAloneMachine final : public OperatorMachine<GoneAlone> {
 
  private:
   void step(Clocks clocks, const Snapshot& snapshot) override;
-  void on_written(const Result<TxnResult>& response) override;
-  void time_out() override;
   void ask(Clocks clocks, const Snapshot& snapshot);
   void check_outcome(Instant now, const Snapshot& snapshot);
-  void refuse(Errc code, const std::string& why);
 
   GoAloneConfig config_;
-  std::string leader_key_;            // the queue key of the leader that we have asked
-  std::int64_t earlier_request_ = 0;  // the request key's mod revision before our write
-  bool is_stored_ = false;
+  std::string leader_key_;              // the queue key of the leader that we have asked
+  std::int64_t earlier_request_ = 0;    // the request key's mod revision before our write
   std::optional<std::string> failure_;  // why the leader's hook has failed
 };
 

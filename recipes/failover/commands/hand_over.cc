@@ -78,22 +78,12 @@ bool has_moved_away_from(const Snapshot& snapshot, const std::string& host) {
 }  // namespace
 
 HandOverMachine::HandOverMachine(HandOverConfig config)
-    : OperatorMachine(config.name, config.deadline), config_(std::move(config)) {}
+    : OperatorMachine(config.name, config.deadline, "the hand-over has not ended yet"),
+      config_(std::move(config)) {}
 
 void HandOverMachine::step(Clocks clocks, const Snapshot& snapshot) {
   history_ = snapshot.observe(snapshot.history, clocks.wall_ms);
   may_be_stored_ ? check_outcome(clocks.now, snapshot) : ask(clocks.now, snapshot);
-}
-
-void HandOverMachine::time_out() {
-  if (is_stored_) {
-    end(Error{Errc::timed_out,
-              "timed out: the hand-over has not ended yet; the request remains in effect"});
-  } else if (may_be_stored_ || is_sending()) {
-    end(Error{Errc::unknown_outcome, "no answer from the cluster; the request may have arrived"});
-  } else {
-    fail(Errc::unavailable, why_unanswered());
-  }
 }
 
 void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
@@ -151,7 +141,8 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
                                 ? "the leader " + head.label()
                                 : obstacle->label() + ", which is ahead in the queue,";
     return fail(Errc::mismatch, who + " cannot take part in a hand-over: it is another client, " +
-                                    "or has no right to " + config_.key_namespace + keys_.root);
+                                    "or has no permission for " + config_.key_namespace +
+                                    keys_.root);
   }
   if (!may_send() || !check_lag(snapshot, successor->entry)) return;
   if (pending != nullptr && pending->by_operator && (pending->force || !config_.force)) {
@@ -182,8 +173,8 @@ std::int64_t HandOverMachine::overrule_drain(const Snapshot& snapshot, const Ent
   const Drain* drain = snapshot.drain_of(successor);
   if (drain == nullptr) return 0;
   if (!std::exchange(has_warned_of_drain_, true)) {
-    actions_.emplace_back(HandOverWarning{"a rollout has drained the machine of " +
-                                          config_.successor + ", and may restart it"});
+    actions_.emplace_back(HandOverWarning{"a rollout has drained the host of " + config_.successor +
+                                          ", and may restart it"});
   }
   return drain->revision;
 }
@@ -207,7 +198,7 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
     }
     for (const Place& place : snapshot.queue) {
       if (!place.entry || !place.entry->is_drained || snapshot.is_head(place.kv.key)) continue;
-      why += "; " + place.label() + ": a rollout has drained its machine";
+      why += "; " + place.label() + ": a rollout has drained its host";
     }
     return fail(Errc::not_found, why);
   }
@@ -353,17 +344,9 @@ std::string HandOverMachine::why_cancelled(const Snapshot& snapshot, bool has_re
          leader.label() + " stays the leader";
 }
 
-void HandOverMachine::on_written(const Result<TxnResult>& response) {
-  if (response && response->succeeded) is_stored_ = true;
-}
-
 void HandOverMachine::give_up(Clocks, bool) {
   if (!may_be_stored_ && !is_sending()) return fail(Errc::cancelled, "the hand-over was cancelled");
   end(Error{Errc::cancelled, "the wait was cancelled; the hand-over goes on"});
-}
-
-void HandOverMachine::fail(Errc code, const std::string& why) {
-  end(Error{code, may_be_stored_ ? why : why + "; nothing was done"});
 }
 
 }  // namespace conclave::election

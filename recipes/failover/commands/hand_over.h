@@ -37,8 +37,6 @@ class HandOverMachine final : public OperatorMachine<HandOver, HandOverWarning> 
 
  private:
   void step(Clocks clocks, const Snapshot& snapshot) override;
-  void on_written(const Result<TxnResult>& response) override;
-  void time_out() override;
   void ask(Instant now, const Snapshot& snapshot);
   const Place* choose(const Snapshot& snapshot);
   std::int64_t overrule_drain(const Snapshot& snapshot, const Entry& successor);
@@ -47,10 +45,8 @@ class HandOverMachine final : public OperatorMachine<HandOver, HandOverWarning> 
   void send_request(Instant now, const Snapshot& snapshot, Txn txn);
   void check_outcome(Instant now, const Snapshot& snapshot);
   std::string why_cancelled(const Snapshot& snapshot, bool has_request) const;
-  void fail(Errc code, const std::string& why);
 
   HandOverConfig config_;
-  bool is_stored_ = false;
   std::int64_t earlier_request_ = 0;  // the request key's mod revision before our write
   std::optional<Leader> former_;
   History history_;

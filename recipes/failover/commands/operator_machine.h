@@ -88,15 +88,34 @@ class OperatorMachine {
   }
 
  protected:
-  OperatorMachine(const std::string& name, Instant deadline)
-      : keys_(name), has_name_(!name.empty()), deadline_(deadline), reader_(name) {}
+  // `unfinished` says what the command waits for once its request is stored.
+  OperatorMachine(const std::string& name, Instant deadline,
+                  std::string unfinished = "the leader has not confirmed yet")
+      : keys_(name),
+        unfinished_(std::move(unfinished)),
+        has_name_(!name.empty()),
+        deadline_(deadline),
+        reader_(name) {}
 
   // Chooses the next step. Not called while a request is in flight.
   virtual void step(Clocks clocks, const Snapshot& snapshot) = 0;
   // Receives the response to send(), unless the store has refused with a permanent error.
-  virtual void on_written(const Result<TxnResult>& response) = 0;
+  virtual void on_written(const Result<TxnResult>& response) {
+    if (response && response->succeeded) is_stored_ = true;
+  }
   // Called when the deadline has passed, or the first read has not been answered in time.
-  virtual void time_out() = 0;
+  virtual void time_out() {
+    if (is_stored_) {
+      end(Error{Errc::timed_out, "timed out: " + unfinished_ + "; the request remains in effect"});
+    } else if (may_be_stored_ || is_sending()) {
+      end(Error{Errc::unknown_outcome, "no answer from the cluster; the request may have arrived"});
+    } else {
+      fail(Errc::unavailable, why_unanswered());
+    }
+  }
+  void fail(Errc code, const std::string& why) {
+    end(Error{code, may_be_stored_ ? why : why + "; nothing was done"});
+  }
 
   // Sends `txn`, to be applied only if the stored terms and pause state are still as in `snapshot`.
   void send(Instant now, const Snapshot& snapshot, Txn txn) {
@@ -149,6 +168,7 @@ class OperatorMachine {
   const Keys keys_;
   std::vector<Action> actions_;
   bool may_be_stored_ = false;  // a write has been applied, or may still be applied
+  bool is_stored_ = false;      // a write has been applied
 
  private:
   static constexpr Duration kFirstResponseTimeout = std::chrono::seconds(5);
@@ -182,6 +202,7 @@ class OperatorMachine {
     if (!has_ended_) reader_.move_actions(actions_);
   }
 
+  std::string unfinished_;
   bool has_name_;
   Instant deadline_;
   SnapshotReader reader_;

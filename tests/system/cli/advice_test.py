@@ -84,14 +84,13 @@ class Advice(Rig):
         for line in "lock a -- 'true && true'", "lock a -- FOO=1 true", "once a --every 1h -- 'date|cat'":
             self.assertIn("; to run a shell line, write -- sh -c 'LINE'\n", self.said(line, 127))
 
-    def test_a_script_of_this_folder_or_a_word_of_the_shell_in_the_place_of_a_program(self) -> None:
+    def test_a_script_of_this_folder_or_a_shell_line_in_the_place_of_a_program(self) -> None:
         self.script("job.sh", "#!/bin/sh\n")
         self.said("rollout start up --limit 9 --failure-budget 9", 0)
-        for number, (command, advice) in enumerate((("job.sh", "did you mean ./job.sh?"), ("cd /tmp", "write -- sh -c 'LINE'"),
-                                                    (". job.sh", "write -- sh -c 'LINE'"), ("source x", "write -- bash -c 'LINE'"))):
+        for number, (command, advice) in enumerate((("job.sh", "did you mean ./job.sh?"), ("'cd /tmp'", "write -- sh -c 'LINE'"))):
             for line in ("lock a", "semaphore a --limit 1", "elect a b", "register web 127.0.0.1:80 --check true --drain 0",
                          f"once a{number} --every 1h", f"rollout run up --id h{number} --state-dir h{number}"):
-                self.assertIn(advice, self.said(f"{line} -- {command}", 126 if command[0] == "." else 127))
+                self.assertIn(advice, self.said(f"{line} -- {command}", 127))
             self.says(f"watch a -- {command}", advice)
         for line in "register web 127.0.0.1:80 --drain 0 --check job.sh", "elect db a --stay --on-leader job.sh":
             self.says(line, "job.sh is not in PATH; did you mean ./job.sh?")

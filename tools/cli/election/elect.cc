@@ -7,9 +7,12 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
+#include "conclave/base/os/resources.h"
+#include "conclave/base/os/stop.h"
 #include "conclave/base/os/this_machine.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
@@ -36,28 +39,12 @@ namespace {
 constexpr std::chrono::hours kFollowTimeoutOfFolder(24);
 // A short TTL is meant to detect dead hosts. It must not make a busy database fail its check.
 constexpr std::chrono::milliseconds kCheckTimeoutOfDatabase(7500);
-// How often --listen checks whether the first candidate has been promoted.
-constexpr std::chrono::milliseconds kPromotionInterval(100);
 
 // The flags of `elect`, except for those that supervisor_options() reads.
 struct ElectFlags {
-  enum class Action : std::uint8_t {
-    campaign,
-    listen,
-    leader,
-    list,
-    history,
-    step_down,
-    go_alone,
-    pause,
-    resume,
-    hand_over,
-    forget,
-    break_term
-  };
-  Action action = Action::campaign;
-  std::string name{};                              // empty only for --list
-  bool json = false;                               // unused when campaigning or listening
+  FlagId action{};     // the flag that asks for something other than a campaign, if any
+  std::string name{};  // empty only for --list
+  bool json = false;   // unused when campaigning or listening
   Result<PrintOptions> printing = PrintOptions();  // used when campaigning or listening
   runner::ElectionRequest request{};               // used only when campaigning
   bool shows_vacancies = false;
@@ -264,18 +251,33 @@ enum class Standing : std::uint8_t { leads, is_unpromoted, does_not_lead };
 
 // Scripts connect to what --leader and --listen print. So in an election with hooks, the first in
 // the queue counts only once its service is promoted, and a lock never does.
-Result<Standing> standing_of(Client& client, const std::string& name, const Leader& first) {
+Standing standing_of(const ElectionStatus& status, const Leader& first) {
   using enum Standing;
-  const auto status = Election::status(client, name);
-  if (!status) return status.error();
-  if (status->candidates.empty() || status->candidates.front().contender.key != first.key) {
-    const auto term = std::ranges::find(status->history, first.fence, &TermRecord::fence);
-    const bool has_led = term != status->history.end() && term->promoted;
-    return has_led || status->history.empty() ? leads : does_not_lead;
+  if (status.candidates.empty() || status.candidates.front().contender.key != first.key) {
+    const auto term = std::ranges::find(status.history, first.fence, &TermRecord::fence);
+    const bool has_led = term != status.history.end() && term->promoted;
+    return has_led || status.history.empty() ? leads : does_not_lead;
   }
-  if (status->leader_acts || (status->pause && status->pause->leader)) return leads;
-  if (status->candidates.front().remembered) return is_unpromoted;
-  return status->candidates.front().takes_part ? leads : does_not_lead;
+  if (status.leader_acts || (status.pause && status.pause->leader)) return leads;
+  if (status.candidates.front().remembered) return is_unpromoted;
+  return status.candidates.front().takes_part ? leads : does_not_lead;
+}
+
+// Like Observer::next(), but fails with `cancelled` once a promotion is announced after `revision`.
+Result<LeaderChange> next_unless_promoted(Client& client, Observer& observer,
+                                          const std::string& name, std::int64_t revision) {
+  std::stop_source announced;
+  const auto await_announcement = [&](const std::stop_token& stop) {
+    Watcher watcher =
+        client.watch({.key = election::Keys(name).ready, .start_revision = revision + 1});
+    Result<WatchNotice> notice = watcher.next(stop);
+    if (notice && notice->kind == WatchNotice::Kind::created) notice = watcher.next(stop);
+    if (!notice) sleep_for(std::chrono::seconds(1), stop);
+    announced.request_stop();
+  };
+  std::jthread waiter;
+  const Result<void> started = try_to_start([&] { waiter = std::jthread(await_announcement); });
+  return started ? observer.next(announced.get_token()) : started.error();
 }
 
 int listen_to_election(Client& client, const ElectFlags& flags) {
@@ -288,20 +290,23 @@ int listen_to_election(Client& client, const ElectFlags& flags) {
   Observer observer = Election::observe(client, flags.name);
   Result<LeaderChange> change = LeaderChange();
   Standing standing = Standing::does_not_lead;
+  std::int64_t read_at = 0;  // the revision of `standing`
   bool is_vacant = false;
   for (;;) {
-    std::optional<Instant> look_again_at;
-    if (standing == Standing::is_unpromoted) look_again_at = BootClock::now() + kPromotionInterval;
-    const Result<LeaderChange> next = observer.next({}, look_again_at);
-    if (!next && (!look_again_at || next.error().code != Errc::timed_out))
-      return fail(next.error());
+    const Result<LeaderChange> next =
+        standing == Standing::is_unpromoted
+            ? next_unless_promoted(client, observer, flags.name, read_at)
+            : observer.next();
+    if (!next && next.error().code != Errc::cancelled) return fail(next.error());
     if (next) {
       change = next;
       if (change->gap) std::fputs("conclave: leaders may have been missed here\n", stderr);
       standing = change->leader ? Standing::leads : Standing::does_not_lead;
     }
-    if (change->leader)
-      standing = standing_of(client, flags.name, *change->leader).value_or(standing);
+    if (const auto read = change->leader ? Election::status(client, flags.name) : Error{}) {
+      standing = standing_of(*read, change->leader.value());
+      read_at = read->revision;
+    }
     const bool was_vacant = std::exchange(is_vacant, standing != Standing::leads);
     if (!change->leader || is_vacant) {
       if (!flags.shows_vacancies || was_vacant) continue;
@@ -324,9 +329,11 @@ int listen_to_election(Client& client, const ElectFlags& flags) {
 int show_leader(Client& client, const ElectFlags& flags) {
   auto leader = Election::leader(client, flags.name);
   if (!leader) return fail(of_store(leader.error()));
-  const auto standing = *leader ? standing_of(client, flags.name, **leader) : Standing::leads;
-  if (!standing) return fail(of_store(standing.error()));
-  if (*standing != Standing::leads) leader->reset();
+  if (*leader) {
+    const auto election = Election::status(client, flags.name);
+    if (!election) return fail(of_store(election.error()));
+    if (standing_of(*election, **leader) != Standing::leads) leader->reset();
+  }
   int status = 0;
   if (flags.json) {
     status = print(leader_json(flags.name, *leader));
@@ -376,7 +383,7 @@ int show_history(Client& client, const ElectFlags& flags) {
 }
 
 int pause_or_resume(Client& client, const ElectFlags& flags) {
-  const bool pauses = flags.action == ElectFlags::Action::pause;
+  const bool pauses = flags.action == kPauseFlag;
   const PauseOptions options{.force = flags.force, .deadline = flags.deadline};
   const auto done = pauses ? Election::pause(client, flags.name, options)
                            : Election::resume(client, flags.name, options);
@@ -442,7 +449,7 @@ int hand_over_election(Client& client, const ElectFlags& flags) {
       .on_warning = [](const std::string& text) { say("warning: " + printable(text)); },
       .drained_host = drained_host != nullptr ? drained_host : ""};
   const auto done = act_on_candidate(client, flags, [&](const std::string& candidate) {
-    return flags.action == ElectFlags::Action::step_down
+    return flags.action == kStepDownFlag
                ? Election::step_down(client, flags.name, options)
                : Election::hand_over(options, client, flags.name, candidate);
   });
@@ -464,55 +471,55 @@ int break_leader(Client& client, const ElectFlags& flags) {
 
 // What `elect` does instead of campaigning, and the flag that asks for it.
 struct ElectAction {
-  ElectFlags::Action kind = ElectFlags::Action::campaign;
   FlagId flag{};
   int (*run)(Client&, const ElectFlags&) = nullptr;
+  bool may_be_forced = false;
 };
+constexpr ElectAction kElectActions[] = {{kElectListenFlag, listen_to_election},
+                                         {kLeaderFlag, show_leader},
+                                         {kListFlag, list_elections},
+                                         {kHistoryFlag, show_history},
+                                         {kPauseFlag, pause_or_resume},
+                                         {kElectResumeFlag, pause_or_resume, true},
+                                         {kStepDownFlag, hand_over_election, true},
+                                         {kHandOverFlag, hand_over_election, true},
+                                         {kGoAloneFlag, let_leader_go_alone, true},
+                                         {kElectForgetFlag, forget_candidate, true},
+                                         {kBreakFlag, break_leader, true}};
 
 // If no flag selects an action, the result has a null `run`, and `elect` campaigns.
-ElectAction elect_action_of(const Arguments& arguments) {
-  using enum ElectFlags::Action;
-  constexpr ElectAction kActions[] = {{listen, kElectListenFlag, listen_to_election},
-                                      {leader, kLeaderFlag, show_leader},
-                                      {list, kListFlag, list_elections},
-                                      {history, kHistoryFlag, show_history},
-                                      {step_down, kStepDownFlag, hand_over_election},
-                                      {go_alone, kGoAloneFlag, let_leader_go_alone},
-                                      {pause, kPauseFlag, pause_or_resume},
-                                      {resume, kElectResumeFlag, pause_or_resume},
-                                      {hand_over, kHandOverFlag, hand_over_election},
-                                      {forget, kElectForgetFlag, forget_candidate},
-                                      {break_term, kBreakFlag, break_leader}};
-  for (const ElectAction& action : kActions) {
-    if (arguments.operands.empty() && action.kind != list) continue;
-    if (arguments.is_in_effect(action.flag)) return action;
+Result<ElectAction> elect_action_of(const Arguments& arguments) {
+  ElectAction found;
+  for (const ElectAction& action : kElectActions) {
+    if (!arguments.is_in_effect(action.flag)) continue;
+    if (found.run != nullptr) {
+      return usage_error(
+          formatted("{} and {} exclude each other", dashed(found.flag), dashed(action.flag)));
+    }
+    found = action;
   }
-  return {};
+  return found;
 }
 
 Result<ElectFlags> elect_flags(const Arguments& arguments, const ElectAction& action) {
-  using enum ElectFlags::Action;
   const auto hooks = hooks_of(arguments);
   if (!hooks) return hooks.error();
   if (const auto used = refuse_unused_check_flags(arguments, *hooks); !used) return used.error();
-  ElectFlags flags{.action = action.kind,
+  ElectFlags flags{.action = action.flag,
                    .printing = print_options(arguments),
                    .shows_vacancies = arguments.get(kVacanciesFlag),
                    .force = arguments.get(kElectForceFlag)};
   if (!arguments.operands.empty()) {
     flags.name = arguments.operands.front();
     if (flags.name.empty()) return usage_error("NAME must not be empty");
-  } else if (flags.action != list) {
+  } else if (action.run != list_elections) {
     return usage_error("elect needs a NAME; only --list goes without one");
   }
-  const bool changes_leader = flags.action == hand_over || flags.action == step_down;
-  const bool may_be_forced = changes_leader || flags.action == resume || flags.action == forget ||
-                             flags.action == go_alone || flags.action == break_term;
-  if (flags.force && !may_be_forced) {
+  if (flags.force && !action.may_be_forced) {
     return usage_error(
         "--force needs --hand-over, --step-down, --resume, --forget, --go-alone or --break");
   }
-  if (flags.action == campaign) {
+  if (action.run == nullptr) {
     if (arguments.operands.size() < 2) {
       return usage_error(
           "elect needs a VALUE to campaign with, or a flag such as --leader or --list");
@@ -522,18 +529,16 @@ Result<ElectFlags> elect_flags(const Arguments& arguments, const ElectAction& ac
     if (!request) return request.error();
     flags.request = *request;
     for (const std::string& text : hooks->folders.warnings) say("warning: " + printable(text));
-  } else if (flags.action == break_term) {
+  } else if (action.flag == kBreakFlag) {
     flags.fence = arguments.get(kBreakFlag);
     flags.breaking = break_options(arguments, flags.force);
-  } else if (flags.action != listen) {
+  } else if (action.flag != kElectListenFlag) {
     const Result<bool> json = wants_json(arguments, dashed(action.flag));
     if (!json) return json.error();
     flags.json = *json;
-    flags.candidate = arguments.get(flags.action == forget ? kElectForgetFlag : kHandOverFlag);
-  }
-  const bool waits =
-      changes_leader || flags.action == pause || flags.action == resume || flags.action == go_alone;
-  if (waits && arguments.has(kTimeoutFlag)) {
+    flags.candidate =
+        arguments.get(action.flag == kElectForgetFlag ? kElectForgetFlag : kHandOverFlag);
+    if (!arguments.has(kTimeoutFlag)) return flags;
     if (arguments.get(kTimeoutFlag).count() <= 0) {
       return usage_error("--timeout of " + dashed(action.flag) + " must be longer than 0");
     }
@@ -545,12 +550,13 @@ Result<ElectFlags> elect_flags(const Arguments& arguments, const ElectAction& ac
 }  // namespace
 
 int run_elect(const Arguments& arguments) {
-  const ElectAction action = elect_action_of(arguments);
-  const auto flags = elect_flags(arguments, action);
+  const Result<ElectAction> action = elect_action_of(arguments);
+  if (!action) return fail(action.error());
+  const auto flags = elect_flags(arguments, *action);
   if (!flags) return fail(flags.error());
-  if (action.run == nullptr) return campaign(arguments, *flags);
+  if (action->run == nullptr) return campaign(arguments, *flags);
   auto client = connect(arguments);
-  return client ? action.run(*client, *flags) : fail(client.error());
+  return client ? action->run(*client, *flags) : fail(client.error());
 }
 
 }  // namespace conclave::cli

@@ -11,10 +11,6 @@
 namespace conclave::cli {
 namespace {
 
-// With these flags `elect` does not campaign.
-constexpr std::string_view kOtherActions =
-    "leader listen list break hand-over step-down pause resume history forget go-alone";
-
 constexpr Flag kElectFlags[] = {
     {kDatabaseFlag,
      {.help = "postgresql or redis: use the recommended flags and the shipped hooks; they are "
@@ -30,87 +26,67 @@ constexpr Flag kElectFlags[] = {
     kMaxRuntimeRow,
     kKillAfterRow,
     kLeaveRunningRow,
-    {kStayFlag,
-     {.help = "campaign again after a term has ended, until conclave gets a signal",
-      .excludes = kOtherActions}},
+    {kStayFlag, {.help = "campaign again after a term has ended, until conclave gets a signal"}},
     {kPriorityFlag,
-     {.fallback = "0",
-      .help = "when a term ends, the candidate with the highest number leads",
-      .excludes = kOtherActions}},
+     {.fallback = "0", .help = "when a term ends, the candidate with the highest number leads"}},
     {kPriorityFromFlag,
      {.help = "shell command that prints the candidate's position, such as a replication offset; "
               "the highest position leads; it runs every --check-interval",
-      .excludes = "priority leader listen list break hand-over step-down pause resume history "
-                  "forget go-alone"}},
+      .excludes = "priority"}},
     {kMaxLagFlag,
      {.help = "lead only if this candidate has followed the last leader, and its position is at "
-              "most N below that leader's",
-      .excludes = kOtherActions}},
+              "most N below that leader's"}},
     {kCopiesFlag,
      {.help = "the service acknowledges a write only when N candidates have it, the leader "
               "included; lead only if this candidate must have every such write; 1 lets a failover "
               "lose writes (default without --max-lag: the leader's N, or 2 with the hooks for "
-              "PostgreSQL and Redis)",
-      .excludes = kOtherActions}},
+              "PostgreSQL and Redis)"}},
     {kNeverLeadFlag,
      {.help = "follow the leader, but never become the leader",
-      .excludes = "COMMAND preempt timeout leader listen list break hand-over step-down pause "
-                  "resume history forget go-alone"}},
+      .excludes = "COMMAND preempt timeout"}},
     {kFailsafeFlag,
      {.help = "keep the leader promoted while no candidate can reach the cluster; give the "
-              "HOST:PORT at which this candidate listens for UDP from the others",
-      .excludes = kOtherActions}},
-    {kPreemptFlag,
-     {.help = "ask a leader with a lower priority to hand over", .excludes = kOtherActions}},
+              "HOST:PORT at which this candidate listens for UDP from the others"}},
+    {kPreemptFlag, {.help = "ask a leader with a lower priority to hand over"}},
     {kHooksFlag,
      {.help = "folder with executables named check, priority-from, on-leader, on-follower and "
               "on-demote, and optionally monitor, before-hand-over, on-detach and set-copies; a "
               "flag of the same name overrides the file; give it twice for a database and its "
-              "virtual address",
-      .excludes = kOtherActions}},
+              "virtual address"}},
     {kOnLeaderFlag,
-     {.help = "shell line that promotes the service; if it fails, the next candidate leads",
-      .excludes = kOtherActions}},
+     {.help = "shell line that promotes the service; if it fails, the next candidate leads"}},
     {kOnFollowerFlag,
-     {.help = "shell line that makes the service follow $CONCLAVE_LEADER; repeated if it fails",
-      .excludes = kOtherActions}},
+     {.help = "shell line that makes the service follow $CONCLAVE_LEADER; repeated if it fails"}},
     {kOnDemoteFlag,
      {.help =
-          "shell line that demotes the service, also if conclave is killed; repeated if it fails",
-      .excludes = kOtherActions}},
+          "shell line that demotes the service, also if conclave is killed; repeated if it fails"}},
     {kOnDetachFlag,
      {.help = "needed for --copies: shell line that makes the service take no more data from the "
-              "last leader",
-      .excludes = kOtherActions}},
+              "last leader"}},
     {kBeforeHandOverFlag,
      {.help =
-          "shell line that runs on the leader before a switchover; if it fails, the leader stays",
-      .excludes = kOtherActions}},
+          "shell line that runs on the leader before a switchover; if it fails, the leader stays"}},
     {kSetCopiesFlag,
-     {.help = "for --go-alone: shell line that sets how many servers must have each write",
-      .excludes = kOtherActions}},
+     {.help = "for --go-alone: shell line that sets how many servers must have each write"}},
     {kHookTimeoutFlag,
      {.help = "a hook has failed after this time without progress (default: 1m, but one TTL for "
-              "--on-demote)",
-      .excludes = kOtherActions}},
+              "--on-demote)"}},
     {kFollowTimeoutFlag,
      {.help = "--on-follower has failed after this time (default: --hook-timeout if you give it; "
-              "otherwise 1m, or 24h with --hooks)",
-      .excludes = kOtherActions}},
+              "otherwise 1m, or 24h with --hooks)"}},
     {kRegisterFlag,
      {.help = "register VALUE as the service TEXT while this candidate leads, and as TEXT-replica "
               "while it follows",
-      .excludes = kOtherActions,
       .recipe = &kServiceRecipe}},
     {kLeaderFlag,
      {.help = "print the leader's value once it is promoted; exit with status 1 if nobody leads",
       .acts_on_existing = true,
-      .excludes = "VALUE check"}},
+      .excludes = "VALUE"}},
     {kElectListenFlag,
      {.letter = 'l',
       .help = "keep running, and print each new leader",
       .acts_on_existing = true,
-      .excludes = "VALUE check"}},
+      .excludes = "VALUE"}},
     {kVacanciesFlag,
      {.help = "with --listen: also print when nobody leads",
       .needs = "listen",
@@ -118,39 +94,37 @@ constexpr Flag kElectFlags[] = {
     {kListFlag,
      {.help = "show the candidates; without NAME, those of all elections",
       .acts_on_existing = true,
-      .excludes = "VALUE check"}},
+      .excludes = "VALUE"}},
     {kHistoryFlag,
      {.help = "show the last 20 terms, and why each ended",
       .acts_on_existing = true,
-      .excludes =
-          "VALUE COMMAND check leader listen list break hand-over step-down pause resume forget"}},
+      .excludes = "VALUE"}},
     {kHandOverFlag,
      {.help = "switchover: demote the leader, and promote the candidate with this VALUE, or on "
               "the host with this name or address; if several fit, write VALUE@HOST",
       .acts_on_existing = true,
-      .excludes = "VALUE COMMAND check leader listen list break step-down pause resume forget",
+      .excludes = "VALUE",
       .waits = true}},
     {kStepDownFlag,
      {.help = "hand over to the best other candidate",
       .acts_on_existing = true,
-      .excludes = "VALUE COMMAND check leader listen list break pause resume forget",
+      .excludes = "VALUE",
       .waits = true}},
     {kGoAloneFlag,
      {.help = "let a leader with --copies accept writes without a replica, until one has caught "
               "up; a replica that may lack those writes is not promoted",
       .acts_on_existing = true,
-      .excludes = "VALUE COMMAND check leader listen list break hand-over step-down pause resume "
-                  "history forget",
+      .excludes = "VALUE",
       .waits = true}},
     {kPauseFlag,
      {.help = "for maintenance: keep the leader, and run no hooks until --resume",
       .acts_on_existing = true,
-      .excludes = "VALUE COMMAND check leader listen list break resume forget",
+      .excludes = "VALUE",
       .waits = true}},
     {kElectResumeFlag,
      {.help = "end the pause; the leader runs --on-leader again",
       .acts_on_existing = true,
-      .excludes = "VALUE COMMAND check leader listen list break forget",
+      .excludes = "VALUE",
       .waits = true}},
     {kElectForceFlag,
      {.help = "accept a loss of data; with --hand-over or --step-down: ignore --max-lag, --copies "
@@ -162,9 +136,9 @@ constexpr Flag kElectFlags[] = {
     {kElectForgetFlag,
      {.help = "stop waiting for the candidate with this VALUE or host, which is gone for good",
       .acts_on_existing = true,
-      .excludes = "VALUE COMMAND check leader listen list break"}},
+      .excludes = "VALUE"}},
     {kBreakFlag,
-     {.help = kBreakRow.help, .acts_on_existing = true, .excludes = "VALUE check", .waits = true}},
+     {.help = kBreakRow.help, .acts_on_existing = true, .excludes = "VALUE", .waits = true}},
 };
 constexpr auto kElectAndCheckFlags = [] {
   auto flags = concatenated(kElectFlags, kCheckFlags);

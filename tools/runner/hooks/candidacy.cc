@@ -1,25 +1,19 @@
 #include "conclave/runner/hooks/candidacy.h"
 
+#include <array>
+
 #include "conclave/runner/hooks/hook_machine.h"
 
 namespace conclave::runner {
 
 const char* stop_reason_text(election::StopReason reason) {
-  switch (reason) {
-    case election::StopReason::hand_over:
-      return "a hand-over was asked for";
-    case election::StopReason::quit:
-      return "the candidate ends";
-    case election::StopReason::unhealthy:
-      return "the check fails";
-    case election::StopReason::promotion_failed:
-      return "--on-leader has failed";
-    case election::StopReason::out_of_time:
-      return "the lease was not renewed in time";
-    case election::StopReason::lost:
-      break;
-  }
-  return "the leadership is lost";
+  constexpr std::array kTexts{"a hand-over was asked for",
+                              "the candidate ends",
+                              "the check fails",
+                              "--on-leader has failed",
+                              "the lease was not renewed in time",
+                              "the leadership is lost"};
+  return kTexts.at(std::to_underlying(reason));
 }
 
 CandidacyEnd end_of(const CandidacyEnding& ending) {

@@ -1,6 +1,7 @@
 #include "conclave/runner/hooks/guarded_hooks.h"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <chrono>
 #include <csignal>
@@ -17,6 +18,7 @@
 #include <unistd.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/os/signal_mask.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/split.h"
@@ -45,21 +47,9 @@ constexpr Duration kUnkillableAfter = std::chrono::seconds(2);
 
 // Returns the value of CONCLAVE_REASON. The words are the same as in the election's history.
 const char* reason_word(election::StopReason reason) {
-  switch (reason) {
-    case election::StopReason::hand_over:
-      return "hand-over";
-    case election::StopReason::quit:
-      return "quit";
-    case election::StopReason::unhealthy:
-      return "unhealthy";
-    case election::StopReason::promotion_failed:
-      return "promotion-failed";
-    case election::StopReason::out_of_time:
-      return "cut-off";
-    case election::StopReason::lost:
-      break;
-  }
-  return "lost";
+  constexpr std::array kWords{"hand-over",        "quit",    "unhealthy",
+                              "promotion-failed", "cut-off", "lost"};
+  return kWords.at(std::to_underlying(reason));
 }
 
 const std::string& line_of(const HookSetting& setting, HookJob job) {
@@ -110,9 +100,7 @@ class HookGuardian {
     for (int fd = STDERR_FILENO + 1; fd < std::max(connection_.get(), 256); ++fd) {
       if (fd != connection_.get() && ::fcntl(fd, F_GETFD) == FD_CLOEXEC) ::close(fd);
     }
-    sigemptyset(&signals);
-    sigaddset(&signals, SIGTERM);
-    sigaddset(&signals, SIGCHLD);
+    signals = signal_set({SIGTERM, SIGCHLD});
     signals_ = UniqueFd(::signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK));
     // Unlike poll(), this timer counts the time in which the host is suspended.
     timer_ = UniqueFd(::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK));

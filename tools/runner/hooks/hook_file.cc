@@ -25,14 +25,9 @@ std::string take_word(std::string_view& text) {
   return std::string(word);
 }
 
-bool is_executable_file(const std::string& path) {
-  struct stat status {};
-  return ::stat(path.c_str(), &status) == 0 && S_ISREG(status.st_mode) &&
-         ::access(path.c_str(), X_OK) == 0;
-}
-
 // Returns the program's full path, or "" if it is not in PATH.
 std::string found_in_path(const std::string& program) {
+  if (program.contains('/')) return program;
   const char* const set = ::secure_getenv("PATH");
   for (const std::string_view folder : split_at(
            set != nullptr ? set : "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
@@ -45,24 +40,13 @@ std::string found_in_path(const std::string& program) {
 
 // Suggests what the user may have meant by a program that does not exist, or returns "".
 std::string advice_for_missing(const std::string& program) {
-  constexpr std::string_view kShellWords =
-      ". : ! { ( alias bg break case cd command continue eval exec exit export fg for getopts hash "
-      "if jobs local read readonly return set shift times trap type ulimit umask unalias unset "
-      "until wait while";
-  constexpr std::string_view kBashWords =
-      "[[ (( bind builtin caller compgen complete compopt coproc declare dirs disown enable fc "
-      "function help history let logout mapfile popd pushd readarray select shopt source suspend "
-      "time typeset";
   struct stat status {};
   if (::stat(program.c_str(), &status) == 0 && S_ISREG(status.st_mode)) {
     return "; did you mean " + printable(shell_word("./" + program)) + "?";
   }
-  const bool is_bash = std::ranges::count(split_at(kBashWords, ' '), program) > 0;
-  const bool is_shell = is_bash || std::ranges::count(split_at(kShellWords, ' '), program) > 0 ||
-                        program.starts_with('~') ||
-                        program.find_first_of(" \t\n=|&;<>$`(*") != program.npos;
-  if (!is_shell) return {};
-  return std::string("; to run a shell line, write -- ") + (is_bash ? "bash" : "sh") + " -c 'LINE'";
+  const bool is_shell =
+      program.starts_with('~') || program.find_first_of(" \t\n=|&;<>$`(*") != program.npos;
+  return is_shell ? "; to run a shell line, write -- sh -c 'LINE'" : "";
 }
 
 // Returns "" if the file is unreadable. That is no error, since a binary need not be readable.
@@ -83,8 +67,7 @@ std::string why_interpreter_cannot_start(std::string_view line) {
     interpreter = take_word(line);
     // With options or variables, only env knows what it runs.
     if (interpreter.empty() || interpreter[0] == '-' || interpreter.contains('=')) return {};
-    is_found = interpreter.contains('/') ? is_executable_file(interpreter)
-                                         : !found_in_path(interpreter).empty();
+    is_found = is_executable_file(found_in_path(interpreter));
   }
   // Perl and Python accept a carriage return after their options, but a shell does not.
   if (has_crlf && (interpreter.ends_with('\r') || interpreter.ends_with("sh"))) {
@@ -94,6 +77,12 @@ std::string why_interpreter_cannot_start(std::string_view line) {
 }
 
 }  // namespace
+
+bool is_executable_file(const std::string& path) {
+  struct stat status {};
+  return ::stat(path.c_str(), &status) == 0 && S_ISREG(status.st_mode) &&
+         ::access(path.c_str(), X_OK) == 0;
+}
 
 std::optional<std::string> program_of(const std::string& line) {
   std::string_view rest = trimmed(line);
@@ -107,7 +96,7 @@ std::optional<std::string> program_of(const std::string& line) {
 }
 
 std::string why_cannot_start(const std::string& program) {
-  const std::string path = program.contains('/') ? program : found_in_path(program);
+  const std::string path = found_in_path(program);
   if (path.empty()) return "is not in PATH" + advice_for_missing(program);
   if (::access(path.c_str(), F_OK) != 0 && errno == ENOENT)
     return "does not exist" + advice_for_missing(program);
@@ -128,7 +117,7 @@ std::string why_may_misbehave(const std::string& path) {
 }
 
 std::string flaw_of_script(const std::string& program) {
-  const std::string path = program.contains('/') ? program : found_in_path(program);
+  const std::string path = found_in_path(program);
   if (::access(path.c_str(), F_OK) != 0 && !advice_for_missing(program).empty())
     return why_cannot_start(program);
   if (!is_executable_file(path)) return {};

@@ -11,6 +11,7 @@ struct HookFile {
   std::string path{};  // the hook's program, which is looked up in PATH if it has no slash
 };
 
+bool is_executable_file(const std::string& path);
 // Returns the program that a command such as "./demote.sh now" runs, or nullopt if that is unclear.
 std::optional<std::string> program_of(const std::string& line);
 
@@ -20,7 +21,7 @@ std::string why_cannot_start(const std::string& program);
 std::string why_may_misbehave(const std::string& path);
 // Explains what is wrong with `program` where the system's "No such file or directory" would
 // mislead. It covers a flawed executable file, a file in the current directory that is named
-// without "./", and shell syntax or builtins. Returns "" in all other cases.
+// without "./", and shell syntax. Returns "" in all other cases.
 std::string flaw_of_script(const std::string& program);
 
 }  // namespace conclave::runner

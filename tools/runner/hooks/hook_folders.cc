@@ -6,8 +6,6 @@
 #include <system_error>
 #include <utility>
 
-#include <unistd.h>
-
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/spelling.h"
@@ -30,11 +28,6 @@ Error wrong_folder(const std::string& why) {
   return {Errc::invalid_argument, "--hooks: " + printable(why)};
 }
 
-bool is_program(const std::string& path) {
-  std::error_code error;
-  return fs::is_regular_file(path, error) && ::access(path.c_str(), X_OK) == 0;
-}
-
 Result<HookFolder> read_folder(const std::string& given, std::vector<std::string>& warnings) {
   std::error_code error;
   const fs::path root = fs::absolute(given, error);
@@ -52,7 +45,7 @@ Result<HookFolder> read_folder(const std::string& given, std::vector<std::string
       return wrong_folder(
           std::string(file).append(".sh would not run; rename it to ").append(name));
     }
-    const bool can_run = fs::exists(file, error) && is_program(file);
+    const bool can_run = fs::exists(file, error) && is_executable_file(file);
     if (is_basic && !can_run) {
       return wrong_folder(file + (error ? ": " + error.message() : " is not an executable file"));
     }
@@ -98,7 +91,7 @@ Result<void> refuse_misspelt(const HookFolder& folder, std::vector<std::string>&
     const std::string_view meant = hook_meant_by(file);
     if (meant == file || folder.has(meant) || is_put_aside(file)) continue;
     // "check" and "monitor" are common words, as in check.conf or a folder named checks.
-    const bool is_data = (meant == "check" || meant == "monitor") && !is_program(path);
+    const bool is_data = (meant == "check" || meant == "monitor") && !is_executable_file(path);
     if (!meant.empty() && !is_data) {
       return wrong_folder(formatted(
           "{} would not run; rename it to {}, or move it away if it is no hook", path, meant));

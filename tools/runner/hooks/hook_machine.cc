@@ -1,6 +1,7 @@
 #include "conclave/runner/hooks/hook_machine.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "conclave/base/check.h"
@@ -16,23 +17,9 @@ bool needs_leadership(HookJob job) {
 }  // namespace
 
 const char* hook_name(HookJob job) {
-  switch (job) {
-    case HookJob::promote:
-      return "on-leader";
-    case HookJob::follow:
-      return "on-follower";
-    case HookJob::demote:
-      return "on-demote";
-    case HookJob::detach:
-      return "on-detach";
-    case HookJob::prepare:
-      return "before-hand-over";
-    case HookJob::set_copies:
-      return "set-copies";
-    case HookJob::command:
-      break;
-  }
-  return "COMMAND";
+  constexpr std::array kNames{"on-leader", "on-follower",      "on-demote", "COMMAND",
+                              "on-detach", "before-hand-over", "set-copies"};
+  return kNames.at(std::to_underlying(job));
 }
 
 void HookMachine::on_order(Instant now, const election::Order& order) {
