@@ -142,6 +142,10 @@ struct CandidateStatus {
   std::int64_t replay_lag = 0;
   // For display: which settings (`max_lag`, or the TTL in failsafe mode) differ from the leader's.
   std::string differences{};
+  bool must_follow = false;  // the candidate has a hook that starts replication
+  // For display: what the hooks report about the service, such as "timeline 3" and "bytes".
+  std::vector<std::string> facts{};
+  std::string position_unit{};
 };
 
 struct PauseStatus {

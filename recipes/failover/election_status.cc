@@ -41,6 +41,9 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   status.check_error = entry.notes.check_error;
   status.hook_error = entry.notes.hook_error;
   status.cannot_reach_leader = entry.notes.cannot_reach_leader;
+  status.must_follow = entry.settings.must_follow;
+  status.facts = entry.notes.facts;
+  status.position_unit = entry.notes.position_unit;
   if (entry.candidate.empty()) return status;
   const election::Term* last = history.last_promoted();
   const election::Rank mark = history.leader_position();
@@ -222,7 +225,7 @@ struct ElectionRead {
   bool has_history() const { return snapshot.history_revision != 0 || !snapshot.records.empty(); }
 };
 
-// If `may_lack_permission` is set and the user may read only the queue, the other keys are left out.
+// If `may_lack_permission` is set and the user may read only the queue, other keys are left out.
 Result<ElectionRead> read_election(Store& store, const std::string& name,
                                    bool may_lack_permission) {
   const election::Keys keys(name);

@@ -60,6 +60,7 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   void resign();
   // The election as the candidate has last read it. Null while it is being read.
   const Snapshot* snapshot() const { return machine_.snapshot(); }
+  Serving serving() const { return machine_.serving(present()); }
   bool is_status_stored() const { return machine_.is_status_stored(); }
 
  private:

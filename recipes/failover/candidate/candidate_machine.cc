@@ -484,16 +484,38 @@ PublishedRole CandidateMachine::published_role() const {
   if (place_.takes_back() && role_.state() <= RoleState::promoting) {
     return {PublishedRole::Kind::leader, place_.key(), place_.fence()};
   }
-  // A restarted follower cannot run its --on-follower hook while failover is paused. List it in the
-  // registry anyway if its previous process had followed the current leader.
+  if (serves_as_follower() && !context_.config.as_follower.key.empty())
+    return {PublishedRole::Kind::follower};
+  return {};
+}
+
+bool CandidateMachine::serves_as_follower() const {
+  // A restarted follower cannot run its --on-follower hook while failover is paused. It counts
+  // anyway if its previous process had followed the current leader.
   const History& view = history_.view();
   const bool has_followed_before = context_.config.is_remembered && view.paused_term() != nullptr &&
                                    pause_.kept_key().empty() &&
                                    has_followed_last_term(view, position_.entry());
-  const bool serves =
-      (role_.is_following() || has_followed_before) && role_.may_lead() && is_active();
-  if (serves && !context_.config.as_follower.key.empty()) return {PublishedRole::Kind::follower};
-  return {};
+  return (role_.is_following() || has_followed_before) && role_.may_lead() && is_active();
+}
+
+Serving CandidateMachine::serving(Moment moment) const {
+  const bool is_in_time =
+      moment.now + context_.config.stop_margin < failsafe_.with_promises(moment).valid_until;
+  bool leads = role_.is_promoted() && is_in_time;
+  if (role_.state() == RoleState::idle && history_.owes_demotion()) {
+    // A paused leader needs no lease, until --resume may have moved its key back to one.
+    const bool is_kept = !pause_.kept_key().empty();
+    const bool is_resuming =
+        role_.has_guard_order() || (is_kept && history_.view().pause.value().resuming);
+    leads = is_resuming ? is_in_time : is_kept;
+  }
+  // A follower that reaches neither the leader nor the store cannot know how far the leader is.
+  const bool is_isolated = role_.notes().cannot_reach_leader && !moment.session_valid();
+  return {.is_healthy = role_.is_healthy(),
+          .leads = leads && role_.is_healthy(),
+          .follows = serves_as_follower(),
+          .lag = is_isolated ? Rank() : position_.lag().unapplied()};
 }
 
 void CandidateMachine::set_healthy(Moment moment, bool healthy) {

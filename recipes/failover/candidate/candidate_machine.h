@@ -63,6 +63,8 @@ class CandidateMachine {
   std::vector<CandidateAction> take_actions();
   Instant timer() const;
   const Snapshot* snapshot() const { return context_.reader.snapshot(); }
+  // This also holds between inputs: a leader whose time is up no longer counts as one.
+  Serving serving(Moment moment) const;
   bool is_status_stored() const { return session_.is_written(); }
   std::string arriving_key() const { return pause_.arriving_key(); }
 
@@ -97,6 +99,7 @@ class CandidateMachine {
   SnapshotReader::Interest interest() const;
   // False if the candidate is exiting, or must close its session because the store was restored.
   bool is_active() const { return !context_.ending && !session_.is_rolled_back(); }
+  bool serves_as_follower() const;
   PublishedRole published_role() const;
 
   CandidateContext context_;

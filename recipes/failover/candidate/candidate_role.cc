@@ -84,6 +84,7 @@ void CandidateRole::promote(const std::string& key, Fence fence) {
   CONCLAVE_CHECK(state_ == State::idle || continues,
                  "a service is promoted only after its last demotion has succeeded");
   state_ = State::promoting;
+  was_promoted_ = continues || has_guard_order();
   preparation_.forget();
   end_guard();
   following_.on_promotion();

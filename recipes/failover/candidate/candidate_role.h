@@ -103,6 +103,10 @@ class CandidateRole {
   StopReason stop_reason() const { return stop_reason_; }
   bool is_healthy() const { return health_ == Health::passing; }
   bool is_unhealthy() const { return health_ == Health::failing; }
+  // Whether the service leads, or is only being promoted again without a demotion in between.
+  bool is_promoted() const {
+    return state_ == State::leading || (state_ == State::promoting && was_promoted_);
+  }
   bool is_pausing() const { return guard_ == Guard::pausing; }
   bool has_guard_order() const { return guard_ >= Guard::ordered; }
   bool is_guarded() const { return guard_ == Guard::confirmed; }
@@ -147,6 +151,7 @@ class CandidateRole {
 
   CandidateContext& context_;
   State state_ = State::idle;
+  bool was_promoted_ = false;  // the service was still promoted when its latest promotion began
   StopReason stop_reason_ = StopReason::quit;  // only becomes more urgent during a demotion
   Instant withdraw_by_{};                      // the demotion begins at this time at the latest
   Health health_;

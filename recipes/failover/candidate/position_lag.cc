@@ -29,6 +29,10 @@ void PositionLag::on_reading(Instant now, const Entry& own, Rank position,
   const bool is_in_step = leaders && position >= leaders && position > own.position;
   readings_in_step_ = is_in_step ? std::min(readings_in_step_ + 1, kReadingsInStepMin) : 0;
   if (position) replay_.on_reading(now, *position, replay_lag);
+  // The outer lag_of() adds the two lags without an overflow.
+  unapplied_.reset();
+  if (position && leaders_at_reading_)
+    unapplied_ = lag_of(-replay_lag, lag_of(*position, *leaders_at_reading_));
   is_lag_checked_ = false;
 }
 

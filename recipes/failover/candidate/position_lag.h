@@ -39,6 +39,8 @@ class PositionLag {
   // Whether the service exceeded max_lag when its position was last read. Between reads the leader
   // moves on while our known position does not, so a new comparison would overstate the lag.
   bool was_read_behind() const { return was_read_behind_; }
+  // How much of the leader's data the service had not applied at that read, if that is known.
+  Rank unapplied() const { return unapplied_; }
   Instant recovered_at() const { return recovered_at_; }
 
  private:
@@ -56,6 +58,7 @@ class PositionLag {
   bool was_read_behind_ = false;
   bool is_lag_checked_ = false;  // the latest position has been compared with max_lag
   Rank leaders_at_reading_;      // the leader's position when this candidate last read its own
+  Rank unapplied_;
   // How many consecutive reads found this follower at or past the position that the leader had at
   // the previous read.
   int readings_in_step_ = 0;

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -115,9 +117,23 @@ struct ServiceNotes {
   bool counts_acknowledgers = false;  // the service has reported `acknowledgers`, even if as 0
   // A `last-resort` service was just promoted, and its check may yet report `copies`. Not stored.
   bool awaits_copies = false;
+  std::vector<std::string> facts{};  // for display; each is "NAME VALUE"
+  std::string position_unit{};       // for display, such as "bytes"
 
   friend bool operator==(const ServiceNotes&, const ServiceNotes&) = default;
 };
+
+// What clients may use a candidate's service for at one moment.
+struct Serving {
+  bool is_healthy = false;
+  bool leads = false;                 // the promotion has succeeded, and no demotion can have begun
+  bool follows = false;               // the service is a healthy follower
+  std::optional<std::int64_t> lag{};  // how much of the leader's data it has not applied, if known
+};
+
+using TellServing = std::function<void(const Serving&)>;
+// Asks a running candidate. It does not block, and the response comes on another thread.
+using AskServing = std::function<void(const TellServing&)>;
 
 // Where a service's data comes from. The service may report this together with its position.
 struct Provenance {

@@ -78,6 +78,8 @@ void describe_notes(session::FieldCodec& codec, ServiceNotes& notes) {
   codec.if_set("counts_acknowledgers", notes.counts_acknowledgers);
   codec.if_set("service_copies", notes.copies);
   codec.if_set("can_set_copies", notes.can_set_copies);
+  codec.if_set("facts", notes.facts);
+  codec.if_set("position_unit", notes.position_unit);
 }
 
 void describe_alone(session::FieldCodec& codec, Entry::Alone& alone) {

@@ -153,7 +153,7 @@ class OnConclaved(Folders):
         self.assertEqual(self.events(f"{A} demote"), [])
 
     def test_a_check_reports_a_crash_and_is_told_the_protocol(self) -> None:
-        check = f'[ "$CONCLAVE_HOOK_PROTOCOL" = 2 ] && echo crashed {REPORT} && [ ! -e "$CONCLAVE_VALUE.gone" ]'
+        check = f'[ "$CONCLAVE_HOOK_PROTOCOL" = 3 ] && echo crashed {REPORT} && [ ! -e "$CONCLAVE_VALUE.gone" ]'
         self.two(self.database(check=f'{check} || {{ echo "$CONCLAVE_VALUE fails" >> events; false; }}',
                                priority_from="echo 1", on_detach="true"), "--copies", 2, "--check-interval", "3s")
         self.assertEqual(self.events(f"{A} demote"), [])

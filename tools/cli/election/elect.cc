@@ -7,12 +7,9 @@
 #include <map>
 #include <optional>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
-#include "conclave/base/os/resources.h"
-#include "conclave/base/os/stop.h"
 #include "conclave/base/os/this_machine.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
@@ -24,9 +21,11 @@
 #include "conclave/cli/turns/turn_queue.h"
 #include "conclave/cli/verbs/check_flags.h"
 #include "conclave/cli/verbs/context.h"
+#include "conclave/cli/verbs/serving.h"
 #include "conclave/election/election.h"
 #include "conclave/failover/rules/holders.h"
 #include "conclave/failover/stored/entries.h"
+#include "conclave/http/role_check.h"
 #include "conclave/rollout/location/known_hosts.h"
 #include "conclave/runner/hooks/hook_folders.h"
 #include "conclave/runner/policies/election.h"
@@ -231,6 +230,11 @@ int campaign(const Arguments& arguments, const ElectFlags& flags) {
   // The workers of a crashed server must not delay the failover.
   options->guard.linger_after_failure = KillSchedule::kLinger;
   runner::ElectionRequest request = flags.request;
+  if (arguments.has(kElectHttpFlag)) {
+    const Result<Url> url = listen_url(arguments, kElectHttpFlag);
+    if (!url) return fail(url.error());
+    request.serve_http = std::bind_front(http::serve_role_checks, *url);
+  }
   if (!options->command.empty()) request.candidate.has_no_service = false;
   // A busy service responds slowly, and a failover would not help it, so allow its check more time.
   if (!arguments.has(kCheckTimeoutFlag)) {
@@ -263,23 +267,6 @@ Standing standing_of(const ElectionStatus& status, const Leader& first) {
   return status.candidates.front().takes_part ? leads : does_not_lead;
 }
 
-// Like Observer::next(), but fails with `cancelled` once a promotion is announced after `revision`.
-Result<LeaderChange> next_unless_promoted(Client& client, Observer& observer,
-                                          const std::string& name, std::int64_t revision) {
-  std::stop_source announced;
-  const auto await_announcement = [&](const std::stop_token& stop) {
-    Watcher watcher =
-        client.watch({.key = election::Keys(name).ready, .start_revision = revision + 1});
-    Result<WatchNotice> notice = watcher.next(stop);
-    if (notice && notice->kind == WatchNotice::Kind::created) notice = watcher.next(stop);
-    if (!notice) sleep_for(std::chrono::seconds(1), stop);
-    announced.request_stop();
-  };
-  std::jthread waiter;
-  const Result<void> started = try_to_start([&] { waiter = std::jthread(await_announcement); });
-  return started ? observer.next(announced.get_token()) : started.error();
-}
-
 int listen_to_election(Client& client, const ElectFlags& flags) {
   if (!flags.printing) return fail(flags.printing.error());
   const bool simple = flags.printing->format == Format::simple;
@@ -295,7 +282,7 @@ int listen_to_election(Client& client, const ElectFlags& flags) {
   for (;;) {
     const Result<LeaderChange> next =
         standing == Standing::is_unpromoted
-            ? next_unless_promoted(client, observer, flags.name, read_at)
+            ? runner::next_unless_promoted(client, observer, flags.name, read_at)
             : observer.next();
     if (!next && next.error().code != Errc::cancelled) return fail(next.error());
     if (next) {
@@ -345,10 +332,11 @@ int show_leader(Client& client, const ElectFlags& flags) {
 }
 
 int list_elections(Client& client, const ElectFlags& flags) {
+  const auto text_of = flags.action == kElectTableFlag ? election_table : election_text;
   if (!flags.name.empty()) {
     const auto status = Election::status(client, flags.name);
     if (!status) return fail(of_store(status.error()));
-    return print(flags.json ? election_json(*status).line() : election_text(*status));
+    return print(flags.json ? election_json(*status).line() : text_of(*status));
   }
   const auto all = Election::list_all(client);
   if (!all) return fail(of_store(all.error()));
@@ -360,8 +348,8 @@ int list_elections(Client& client, const ElectFlags& flags) {
     return print(out.line());
   }
   std::string text;
-  for (const ElectionStatus& status : *all) text += election_text(status);
-  for (const ElectionStatus& status : *finished) text += election_text(status);
+  for (const ElectionStatus& status : *all) text += text_of(status);
+  for (const ElectionStatus& status : *finished) text += text_of(status);
   return print(text);
 }
 
@@ -478,6 +466,7 @@ struct ElectAction {
 constexpr ElectAction kElectActions[] = {{kElectListenFlag, listen_to_election},
                                          {kLeaderFlag, show_leader},
                                          {kListFlag, list_elections},
+                                         {kElectTableFlag, list_elections},
                                          {kHistoryFlag, show_history},
                                          {kPauseFlag, pause_or_resume},
                                          {kElectResumeFlag, pause_or_resume, true},
@@ -513,7 +502,7 @@ Result<ElectFlags> elect_flags(const Arguments& arguments, const ElectAction& ac
     flags.name = arguments.operands.front();
     if (flags.name.empty()) return usage_error("NAME must not be empty");
   } else if (action.run != list_elections) {
-    return usage_error("elect needs a NAME; only --list goes without one");
+    return usage_error("elect needs a NAME; only --table and --list go without one");
   }
   if (flags.force && !action.may_be_forced) {
     return usage_error(
@@ -522,7 +511,7 @@ Result<ElectFlags> elect_flags(const Arguments& arguments, const ElectAction& ac
   if (action.run == nullptr) {
     if (arguments.operands.size() < 2) {
       return usage_error(
-          "elect needs a VALUE to campaign with, or a flag such as --leader or --list");
+          "elect needs a VALUE to campaign with, or a flag such as --leader or --table");
     }
     if (const auto good = roots::check_unreserved(flags.name); !good) return good.error();
     const auto request = candidate_flags(arguments, *hooks);

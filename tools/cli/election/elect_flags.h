@@ -11,6 +11,7 @@ inline constexpr NumberFlag kMaxLagFlag{"max-lag"};
 inline constexpr NumberFlag kCopiesFlag{"copies"};
 inline constexpr BooleanFlag kNeverLeadFlag{"never-lead"};
 inline constexpr TextFlag kFailsafeFlag{"failsafe", ValueKind::word};
+inline constexpr TextFlag kElectHttpFlag{"http", ValueKind::word};
 inline constexpr BooleanFlag kPreemptFlag{"preempt"};
 inline constexpr RepeatedFlag kHooksFlag{"hooks", ValueKind::path};
 inline constexpr TextFlag kOnLeaderFlag{"on-leader", ValueKind::line};
@@ -21,6 +22,7 @@ inline constexpr TextFlag kBeforeHandOverFlag{"before-hand-over", ValueKind::lin
 inline constexpr TextFlag kSetCopiesFlag{"set-copies", ValueKind::line};
 inline constexpr DurationFlag kHookTimeoutFlag{"hook-timeout"};
 inline constexpr DurationFlag kFollowTimeoutFlag{"follow-timeout"};
+inline constexpr BooleanFlag kElectTableFlag{"table"};
 inline constexpr BooleanFlag kVacanciesFlag{"vacancies"};
 inline constexpr TextFlag kHandOverFlag{"hand-over"};
 inline constexpr BooleanFlag kStepDownFlag{"step-down"};

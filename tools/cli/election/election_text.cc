@@ -2,8 +2,13 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 
+#include <absl/strings/ascii.h>
+
+#include "conclave/base/text/format.h"
+#include "conclave/base/text/split.h"
 #include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/turns/queue_text.h"
@@ -78,7 +83,107 @@ std::vector<std::string> term_cells(const TermRecord& term) {
           term.position ? std::to_string(*term.position) : "-"};
 }
 
+std::string closing_remarks(const ElectionStatus& status) {
+  std::string text;
+  if (status.pause) text += "The election is paused.\n";
+  if (status.leader_acts && status.unreplicated_on) {
+    text += "There is no failover: " + printable(unreplicated_text(status)) + ".\n";
+    text += "Only a replica that is known to have every write could take over.\n";
+  }
+  if (const std::optional<FailsafeStatus>& failsafe = status.failsafe) {
+    text += failsafe->is_on ? "The failsafe mode is on" : "The failsafe mode is off";
+    text += (failsafe->obstacle.empty() ? "" : ": " + printable(failsafe->obstacle)) + ".\n";
+  }
+  if (!status.leader_acts && std::ranges::any_of(status.aside, is_held)) {
+    text += "Nobody leads: " + printable(vacancy_text(status)) + ".\n";
+  }
+  return text;
+}
+
+// Returns the cells ROLE and STATE.
+std::pair<const char*, const char*> role_and_state(const ElectionStatus& status,
+                                                   const CandidateStatus& one) {
+  const election::Reason reason = election::stored_reason(one.reason, one.hindrance);
+  const bool is_first = one.contender.position == 1;
+  const bool leads = is_first && status.leader_acts;
+  const bool follows = one.must_follow && !is_first && status.leader_acts;
+  const char* role = leads ? "leader" : follows ? "follower" : "candidate";
+  if (reason == election::Reason::not_running) return {leads ? role : "-", "stopped"};
+  if (reason == election::Reason::demotion_fails) return {role, "cannot demote"};
+  if (one.follow_fails) return {role, "cannot follow"};
+  if (one.follow_runs) return {role, "joining"};
+  if (reason == election::Reason::unhealthy) return {role, "unhealthy"};
+  if (!follows) return {role, leads ? "running" : is_first ? "elected" : "waiting"};
+  if (one.cannot_reach_leader) return {role, "disconnected"};
+  return {role, one.in_sync ? "following" : "out of sync"};
+}
+
+std::string lag_cell(const CandidateStatus& one, std::string unit) {
+  if (!one.lag || one.is_position_stale) return "unknown";
+  auto lag = static_cast<std::uint64_t>(*one.lag) + static_cast<std::uint64_t>(one.replay_lag);
+  if (unit != "bytes") return formatted("{}{}{}", lag, unit.empty() ? "" : " ", printable(unit));
+  for (const char* larger : {"kB", "MB", "GB", "TB"}) {
+    if (lag < 10 * 1024) break;
+    lag = (lag + 512) / 1024;
+    unit = larger;
+  }
+  return formatted("{} {}", lag, unit);
+}
+
+std::string fact_cell(const CandidateStatus& one, const std::string& name) {
+  for (std::string_view fact : one.facts) {
+    if (take_until(fact, ' ') == name) return printable(std::string(fact));
+  }
+  return "-";
+}
+
+// Returns a line for each thing that keeps the candidate from working or from leading.
+std::string trouble_lines(const CandidateStatus& one) {
+  std::vector<std::string> texts{one.check_error.empty() ? one.hindrance : one.check_error,
+                                 one.hook_error, one.waiting};
+  texts.append_range(one.warnings);
+  std::string lines;
+  for (const std::string& text : texts) {
+    if (!text.empty())
+      lines += formatted("{}: {}\n", name_text(one.contender.value), printable(text));
+  }
+  return lines;
+}
+
 }  // namespace
+
+std::string election_table(const ElectionStatus& status) {
+  std::vector<CandidateStatus> all = status.candidates;
+  all.append_range(status.aside);
+  all.append_range(status.absent);
+  if (all.empty())
+    return name_text(status.name) + " has no candidates.\n" + closing_remarks(status);
+  // Unlike the order of the queue, this order stays the same after a failover.
+  std::ranges::stable_sort(all, {}, [](const auto& one) { return one.contender.value; });
+  std::set<std::string> facts;
+  std::string unit;  // a stopped candidate, or one of an earlier release, reports none
+  for (const CandidateStatus& one : all) {
+    for (const std::string& fact : one.facts) facts.insert(fact.substr(0, fact.find(' ')));
+    unit = std::max(unit, one.position_unit);
+  }
+  const bool has_lag = std::ranges::any_of(all, [](const auto& one) { return !!one.position; });
+  Rows rows = {{"ELECTION", "HOST", "VALUE", "ROLE", "STATE", has_lag ? "LAG" : ""}};
+  for (const std::string& name : facts) rows[0].push_back(printable(absl::AsciiStrToUpper(name)));
+  std::string troubles;
+  for (const CandidateStatus& one : all) {
+    const std::optional<HolderInfo>& info = one.contender.info;
+    const auto [role, state] = role_and_state(status, one);
+    const bool leads = one.contender.position == 1 && status.leader_acts;
+    rows.push_back({name_text(status.name), info ? name_text(info->host) : "-",
+                    name_text(one.contender.value), role, state,
+                    !has_lag ? ""
+                    : leads  ? "-"
+                             : lag_cell(one, unit)});
+    for (const std::string& name : facts) rows.back().push_back(fact_cell(one, name));
+    troubles += trouble_lines(one);
+  }
+  return aligned(rows) + troubles + closing_remarks(status);
+}
 
 std::string election_text(const ElectionStatus& status) {
   QueueState queue{.revision = status.revision, .contenders = {}, .strays = status.strays};
@@ -103,19 +208,7 @@ std::string election_text(const ElectionStatus& status) {
       text.append(candidate_details(status, candidate)).append("\n");
     }
   }
-  if (status.pause) text += "The election is paused.\n";
-  if (status.leader_acts && status.unreplicated_on) {
-    text += "There is no failover: " + printable(unreplicated_text(status)) + ".\n";
-    text += "Only a replica that is known to have every write could take over.\n";
-  }
-  if (const std::optional<FailsafeStatus>& failsafe = status.failsafe) {
-    text += failsafe->is_on ? "The failsafe mode is on" : "The failsafe mode is off";
-    text += (failsafe->obstacle.empty() ? "" : ": " + printable(failsafe->obstacle)) + ".\n";
-  }
-  if (!status.leader_acts && std::ranges::any_of(status.aside, is_held)) {
-    text += "Nobody leads: " + printable(vacancy_text(status)) + ".\n";
-  }
-  return text;
+  return text + closing_remarks(status);
 }
 
 Json election_json(const ElectionStatus& status) {

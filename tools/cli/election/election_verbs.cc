@@ -47,6 +47,9 @@ constexpr Flag kElectFlags[] = {
     {kFailsafeFlag,
      {.help = "keep the leader promoted while no candidate can reach the cluster; give the "
               "HOST:PORT at which this candidate listens for UDP from the others"}},
+    {kElectHttpFlag,
+     {.help = "answer the health checks of load balancers at this HOST:PORT or :PORT, as Patroni "
+              "does: /primary, /replica, /replica?lag=16MB, /read-only and /health"}},
     {kPreemptFlag, {.help = "ask a leader with a lower priority to hand over"}},
     {kHooksFlag,
      {.help = "folder with executables named check, priority-from, on-leader, on-follower and "
@@ -91,8 +94,12 @@ constexpr Flag kElectFlags[] = {
      {.help = "with --listen: also print when nobody leads",
       .needs = "listen",
       .goes_with_actions = true}},
+    {kElectTableFlag,
+     {.help = "show each candidate's host, role, state and lag; without NAME, for all elections",
+      .acts_on_existing = true,
+      .excludes = "VALUE"}},
     {kListFlag,
-     {.help = "show the candidates; without NAME, those of all elections",
+     {.help = "like --table, but show the queue with its fences, for scripts",
       .acts_on_existing = true,
       .excludes = "VALUE"}},
     {kHistoryFlag,
@@ -202,6 +209,7 @@ constexpr Verb kElectionRows[] = {
                 "  conclave elect api 10.0.0.7:8080 -- ./serve\n"
                 "  conclave elect db 10.0.0.7:6379 --stay --check 'redis-cli ping' \\\n"
                 "    --on-leader ./promote.sh --on-follower ./follow.sh --on-demote ./demote.sh\n"
+                "  conclave elect db --table\n"
                 "  conclave elect db --leader\n"
                 "  conclave elect db --step-down",
      .flags = kElectAndCheckFlags,

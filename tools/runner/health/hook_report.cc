@@ -55,6 +55,10 @@ bool HookReport::add_line(std::string_view line) {
     has_crashed = true;
   } else if (word == "watch-pid") {
     watched_pid = std::max(parse_integer<pid_t>(text).value_or(0), 0);
+  } else if (word == "fact") {
+    add_if_new(facts, text, kFactsMax);
+  } else if (word == "position-unit") {
+    position_unit = text;
   } else if (word == "replay-lag") {
     replay_lag = std::max<std::int64_t>(parse_integer<std::int64_t>(text).value_or(0), 0);
   } else if (word == "former-history") {
@@ -71,6 +75,8 @@ bool HookReport::add_line(std::string_view line) {
 
 void HookReport::add(const HookReport& other) {
   for (const std::string& text : other.warnings) add_if_new(warnings, text, kWarningsMax);
+  for (const std::string& text : other.facts) add_if_new(facts, text, kFactsMax);
+  if (position_unit.empty()) position_unit = other.position_unit;
   cannot_reach_leader = cannot_reach_leader || other.cannot_reach_leader;
   has_progress = has_progress || other.has_progress;
   is_last_resort = is_last_resort || other.is_last_resort;

@@ -19,6 +19,7 @@ struct HookReport {
   // These constants limit the size of a report, because its texts are stored in the cluster.
   static constexpr std::size_t kTextBytesMax = 300;
   static constexpr std::size_t kWarningsMax = 4;
+  static constexpr std::size_t kFactsMax = 4;
   static constexpr std::size_t kFormerHistoriesMax = 8;
 
   std::string error{};
@@ -30,6 +31,8 @@ struct HookReport {
   std::int64_t copies = 0;   // how many servers hold each acknowledged write; 0 if not reported
   bool has_crashed = false;  // true if the service crashed; ignored if the hook succeeds
   pid_t watched_pid = 0;     // the service's main process, or 0 if the hook did not report it
+  std::vector<std::string> facts{};
+  std::string position_unit{};
   // The remaining fields describe the replication position that the hook prints on stdout.
   std::string history{};
   bool is_own_history = false;

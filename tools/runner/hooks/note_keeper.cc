@@ -55,7 +55,9 @@ election::ServiceNotes NoteKeeper::notes() const {
           .acknowledgers = of_check_.acknowledgers.value_or(0),
           .copies = copies_,
           .counts_acknowledgers = of_check_.acknowledgers.has_value(),
-          .awaits_copies = is_last_resort_ && checks_awaited_ > 0};
+          .awaits_copies = is_last_resort_ && checks_awaited_ > 0,
+          .facts = of_check_.facts,
+          .position_unit = of_check_.position_unit};
 }
 
 }  // namespace conclave::runner

@@ -14,6 +14,7 @@
 
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/resources.h"
+#include "conclave/base/os/stop.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
@@ -82,31 +83,36 @@ class ElectionPolicy {
       calls->post([target, method, arguments...] { (target->*method)(arguments...); });
     };
   }
-  // Does all that can fail. Call it before the candidate takes on any duty.
-  Result<void> prepare(election::CandidateConfig& config) {
+  // Starts the state machine, and fills in `listener.finished` and `listener.remark`. `on_request`
+  // has to pass each request of --http to ask_serving().
+  Result<void> start(election::CandidateConfig config, election::CandidateListener listener,
+                     const election::AskServing& on_request) {
     SessionOptions options = supervisor_.session_options();
     set_deadline(config, options, options_, config.service.has_guardian, BootClock::now());
     const auto sessions = session::config_of(options);
     if (!sessions) return sessions.error();
-    sessions_ = *sessions;
     // The guardians have been forked by now, so none keeps a port after this process has ended.
-    if (!request_.failsafe_address) return {};
-    auto link = election::listen_for_failsafe(*request_.failsafe_address);
+    Result<std::unique_ptr<election::FailsafeLink>> link =
+        std::unique_ptr<election::FailsafeLink>();
+    if (request_.failsafe_address) link = election::listen_for_failsafe(*request_.failsafe_address);
     if (!link) return link.error();
-    link_ = *std::move(link);
-    return {};
-  }
-  // Starts the state machine. It fills in `listener.finished` and `listener.remark`.
-  void start(election::CandidateConfig config, election::CandidateListener listener) {
     const auto mark = std::make_shared<const election::RunningMark>(
         supervisor_.client().options().key_namespace + name_, config.value);
     config.is_absent_here = [mark](std::int64_t pid) { return mark->is_absent(pid); };
     election::recognize_predecessors(config, mark);
+    core_ = std::make_shared<CandidateCore>(supervisor_.client(), std::move(config), *sessions,
+                                            random_seed(), *std::move(link));
+    if (request_.serve_http) http_ = request_.serve_http(on_request);
+    if (!http_) return http_.error();
     listener.finished = on_main_thread(this, &ElectionPolicy::on_finished);
     listener.remark = on_main_thread(this, &ElectionPolicy::on_remark);
-    core_ = std::make_shared<CandidateCore>(supervisor_.client(), std::move(config), sessions_,
-                                            random_seed(), std::move(link_));
     core_->post([listener](CandidateCore& core) { core.start(listener); });
+    return {};
+  }
+  // The state machine decides with the present time, so a process that was stopped cannot respond
+  // from an old state. Any thread may call this.
+  void ask_serving(const election::TellServing& tell) {
+    core_->post([tell](const CandidateCore& core) { tell(core.serving()); });
   }
   static Leader own_key(const election::Order& lead, const session::Claim& turn) {
     return {lead.key, lead.value, lead.fence, turn.session().lease(), lead.fence.revision};
@@ -127,7 +133,7 @@ class ElectionPolicy {
     return finished_.value().error.value_or(Error{Errc::cancelled, "cancelled"});
   }
   Outcome wait_failed(Error error) const {
-    // The command line is already validated, so the store's "invalid argument" is not a usage error.
+    // The command line is valid, so the store's "invalid argument" is not a usage error.
     if (error.code == Errc::invalid_argument) error.code = Errc::refused;
     return supervisor_.wait_failed(
         what_, error, [this] { return obstacle_in_queue(supervisor_.client(), name_, what_); });
@@ -147,8 +153,7 @@ class ElectionPolicy {
   void on_finished(const election::Finished& finished) { finished_ = finished; }
   void on_remark(const std::string& text) { supervisor_.tell(printable(text)); }
 
-  session::SessionConfig sessions_;
-  std::unique_ptr<election::FailsafeLink> link_;  // until `core_` takes it over
+  Result<std::shared_ptr<void>> http_ = std::shared_ptr<void>();
 };
 
 // Makes a candidate without a hook guardian wait like `conclave lock`, and show its place in the
@@ -241,9 +246,10 @@ class SingleTermPolicy final : public ElectionPolicy {
  public:
   using ElectionPolicy::ElectionPolicy;
 
-  Result<Outcome> run(election::CandidateConfig config) {
-    if (const Result<void> prepared = prepare(config); !prepared) return prepared.error();
-    start(config, listener());
+  Result<Outcome> run(const election::CandidateConfig& config) {
+    const auto started =
+        start(config, listener(), std::bind_front(&SingleTermPolicy::ask_serving, this));
+    if (!started) return started.error();
     for (;;) {
       while (const auto signal = supervisor_.next_signal()) {
         if (signal_ != 0 || !asks_for_end(*signal)) continue;
@@ -386,7 +392,6 @@ class HookPolicy final : public ElectionPolicy, CandidacyPort {
       : ElectionPolicy(supervisor, request, print), processes_(processes) {}
 
   Result<Outcome> run(election::CandidateConfig config) {
-    if (const Result<void> prepared = prepare(config); !prepared) return prepared.error();
     if (!request_.hooks.on_demote.empty()) {
       const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
         config.initial.inherits_demotion =
@@ -397,11 +402,8 @@ class HookPolicy final : public ElectionPolicy, CandidacyPort {
     }
     reporter_.note(&NoteKeeper::on_flaws, flaws_of(request_));
     config.initial.notes = reporter_.notes();
-    start(config, {.order = on_main_thread(this, &HookPolicy::on_order),
-                   .waiting = on_main_thread(this, &HookPolicy::on_waiting),
-                   .trouble = on_main_thread(this, &HookPolicy::on_trouble),
-                   .read_position = on_main_thread(this, &HookPolicy::on_read_position),
-                   .deadline_extended = on_main_thread(this, &HookPolicy::on_deadline_extended)});
+    const auto started = start(config, listener(), on_main_thread(this, &HookPolicy::on_request));
+    if (!started) return started.error();
     checks_.emplace(
         request_, processes_,
         ElectionChecks::Listener{.on_check = on_main_thread(this, &HookPolicy::on_check),
@@ -451,6 +453,18 @@ class HookPolicy final : public ElectionPolicy, CandidacyPort {
   void tell(const std::string& text) override { supervisor_.tell(text); }
   void warn(const std::string& text) override { remark(text); }
 
+  election::CandidateListener listener() {
+    return {.order = on_main_thread(this, &HookPolicy::on_order),
+            .waiting = on_main_thread(this, &HookPolicy::on_waiting),
+            .trouble = on_main_thread(this, &HookPolicy::on_trouble),
+            .read_position = on_main_thread(this, &HookPolicy::on_read_position),
+            .deadline_extended = on_main_thread(this, &HookPolicy::on_deadline_extended)};
+  }
+  // A guardian that demotes on its own reports that first, so pass its reports on before asking.
+  void on_request(const election::TellServing& respond) {
+    attend_hooks();
+    ask_serving(respond);
+  }
   void on_waiting(const std::string& /*key*/) {
     if (!std::exchange(told_waiting_, true)) tell("waiting for " + what_);
   }
@@ -628,6 +642,22 @@ Result<Outcome> run_candidate(const SupervisorOptions& options, const ElectionRe
     return processes->hooks ? HookPolicy(supervisor, request, print, *processes).run(*config)
                             : SingleTermPolicy(supervisor, request, print).run(*config);
   });
+}
+
+Result<LeaderChange> next_unless_promoted(Client& client, Observer& observer,
+                                          const std::string& name, std::int64_t revision) {
+  std::stop_source announced;
+  const auto await_announcement = [&](const std::stop_token& stop) {
+    Watcher watcher =
+        client.watch({.key = election::Keys(name).ready, .start_revision = revision + 1});
+    Result<WatchNotice> notice = watcher.next(stop);
+    if (notice && notice->kind == WatchNotice::Kind::created) notice = watcher.next(stop);
+    if (!notice) sleep_for(std::chrono::seconds(1), stop);
+    announced.request_stop();
+  };
+  std::jthread waiter;
+  const Result<void> started = try_to_start([&] { waiter = std::jthread(await_announcement); });
+  return started ? observer.next(announced.get_token()) : started.error();
 }
 
 }  // namespace conclave::runner

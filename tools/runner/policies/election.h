@@ -42,6 +42,8 @@ struct ElectionRequest {
   std::vector<FolderWatch> folders{};
   std::vector<HookFile> hook_files{};  // the hooks' programs, to be checked for flaws
   std::optional<std::string> failsafe_address{};
+  // For --http: starts to answer load balancers, and goes on until its result is destroyed.
+  std::function<Result<std::shared_ptr<void>>(const election::AskServing&)> serve_http{};
   // True if the user gave --fall. A crash then counts as only one failed check.
   bool is_fall_given = false;
   // The current value of --copies. It changes if the candidate inherits a value while it runs.
@@ -60,5 +62,9 @@ using PrintLeader = std::function<int(Client&, const Leader&)>;
 // process has left the election.
 Result<Outcome> run_candidate(const SupervisorOptions& options, const ElectionRequest& request,
                               const PrintLeader& print);
+
+// Like Observer::next(), but fails with `cancelled` once a promotion is announced after `revision`.
+Result<LeaderChange> next_unless_promoted(Client& client, Observer& observer,
+                                          const std::string& name, std::int64_t revision);
 
 }  // namespace conclave::runner

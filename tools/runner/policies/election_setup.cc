@@ -18,7 +18,7 @@ constexpr std::chrono::minutes kDefaultHookTimeout(1);
 // All leaders share one instance id, so the registry cannot list two, not even after --break.
 constexpr const char* kLeaderInstanceId = "leader";
 // Tells a monitor which report lines it may print, since an unknown line counts as an error.
-constexpr const char* kHookProtocol = "2";
+constexpr const char* kHookProtocol = "3";
 
 bool is_remembered(const ElectionRequest& request) {
   return !request.hooks.on_leader.empty() || !request.hooks.on_follower.empty() ||
