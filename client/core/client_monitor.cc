@@ -104,22 +104,19 @@ void ClientMonitor::count_call(bool has_failed) {
 
 void ClientMonitor::connected(const std::string& endpoint, bool is_reconnection) {
   if (is_reconnection) ++reconnections_;
-  if (!listener_) return;
-  listener_({.kind = ClientEvent::Kind::connected,
-             .endpoint = endpoint,
-             .message = (is_reconnection ? "connected again to " : "connected to ") + endpoint});
+  report({.kind = ClientEvent::Kind::connected,
+          .endpoint = endpoint,
+          .message = (is_reconnection ? "connected again to " : "connected to ") + endpoint});
 }
 
 void ClientMonitor::disconnected(const std::string& endpoint, std::string_view why) {
-  if (!listener_) return;
-  listener_({.kind = ClientEvent::Kind::disconnected,
-             .endpoint = endpoint,
-             .message = formatted("disconnected from {}: {}", endpoint, why)});
+  report({.kind = ClientEvent::Kind::disconnected,
+          .endpoint = endpoint,
+          .message = formatted("disconnected from {}: {}", endpoint, why)});
 }
 
 void ClientMonitor::could_not_connect(const std::string& endpoint, const std::string& message) {
-  if (!listener_) return;
-  listener_({.kind = ClientEvent::Kind::disconnected, .endpoint = endpoint, .message = message});
+  report({.kind = ClientEvent::Kind::disconnected, .endpoint = endpoint, .message = message});
 }
 
 void ClientMonitor::retried(std::string_view method, const std::string& endpoint,

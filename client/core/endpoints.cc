@@ -1,6 +1,7 @@
 #include "conclave/client/core/endpoints.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "conclave/base/text/text.h"
@@ -62,10 +63,8 @@ void Endpoints::count_proven() {
 }
 
 std::vector<std::string> Endpoints::names(const std::vector<Index>& indexes) const {
-  std::vector<std::string> all;
-  all.reserve(indexes.size());
-  for (const Index index : indexes) all.push_back(name(index));
-  return all;
+  const auto name_at = [this](Index index) { return name(index); };
+  return indexes | std::views::transform(name_at) | std::ranges::to<std::vector>();
 }
 
 std::unique_ptr<Channel> Endpoints::open_spare(const std::string& name) {

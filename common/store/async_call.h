@@ -11,32 +11,35 @@
 
 namespace conclave {
 
+// A call whose handler runs once, for whichever of its ends comes first.
+template <class T>
+struct PendingCall {
+  void finish(Result<T> result) {
+    if (const Store::Done<T> handler = std::exchange(done, nullptr)) handler(std::move(result));
+  }
+
+  Store::Done<T> done;
+  std::optional<std::stop_callback<Executor::Task>> on_stop;
+  std::optional<std::stop_callback<Executor::Task>> on_shutdown;
+};
+
 // Runs `start(finish)` as a task, and passes the result that it gives to `finish` on to a user's
 // handler. If `stop` is requested or the executor ends first, the handler gets `if_in_flight`, and
 // the result is dropped. Any thread may call it.
 template <class T, class Start>
-void call_with_handler(Executor& executor, std::stop_token stop, Errc if_under_way, Start start,
+void call_with_handler(Executor& executor, std::stop_token stop, Errc if_in_flight, Start start,
                        Store::Done<T> done) {
-  struct Call {
-    void finish(Result<T> result) {
-      if (const Store::Done<T> handler = std::exchange(done, nullptr)) handler(std::move(result));
-    }
-
-    Store::Done<T> done;
-    std::optional<std::stop_callback<Executor::Task>> on_stop;
-    std::optional<std::stop_callback<Executor::Task>> on_shutdown;
-  };
   if (!executor.runs_here()) return done(forked_child_error());
-  const auto call = std::make_shared<Call>();
+  const auto call = std::make_shared<PendingCall<T>>();
   call->done = std::move(done);
   executor.post(
-      [&executor, call, stop = std::move(stop), if_under_way, start = std::move(start)]() mutable {
+      [&executor, call, stop = std::move(stop), if_in_flight, start = std::move(start)]() mutable {
         if (stop.stop_requested()) {
           return call->finish(Error{Errc::cancelled, "stopped before it was sent"});
         }
-        const auto give_up = [weak = std::weak_ptr(call), if_under_way] {
+        const auto give_up = [weak = std::weak_ptr(call), if_in_flight] {
           const auto waiting = weak.lock();
-          if (waiting) waiting->finish(Error{if_under_way, "stopped while waiting for the answer"});
+          if (waiting) waiting->finish(Error{if_in_flight, "stopped while waiting for the answer"});
         };
         call->on_stop.emplace(stop, [&executor, give_up] { executor.post(give_up); });
         call->on_shutdown.emplace(executor.shutdown_token(), give_up);

@@ -75,7 +75,7 @@ Result<Instant> call_with_token(Store& store, TokenRequest::Verb verb, const std
 // Returns the name of another lock that the same token still holds, or "" if there is none.
 Result<std::string> surviving_name(Store& store, const std::string& name, const Guard& held,
                                    Instant deadline) {
-  const auto lease = session::await_call<LeaseInfo>(store, deadline, &Store::lease_info,
+  const auto lease = session::await_call<LeaseInfo>(store, {deadline}, &Store::lease_info,
                                                     detached_lease_of(held), /*with_keys=*/true);
   if (!lease) return lease.error();
   if (lease->keys.empty()) return std::string();

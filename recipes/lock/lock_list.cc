@@ -91,7 +91,8 @@ class ContenderScan {
   bool may_be_lease(LeaseId id) {
     if (!std::exchange(asked_for_leases_, true)) {
       const Instant deadline = store_.executor().now() + std::chrono::seconds(5);
-      const auto ids = session::await_call<std::vector<LeaseId>>(store_, deadline, &Store::leases);
+      const auto ids =
+          session::await_call<std::vector<LeaseId>>(store_, {deadline}, &Store::leases);
       if (ids) leases_.emplace(ids->begin(), ids->end());
     }
     // If we could not list the leases, guess: an id that a server chose is longer than 40 bits.

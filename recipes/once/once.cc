@@ -160,12 +160,8 @@ Result<Newest> read_newest_state(Store& store, const Keys& keys) {
 
 Result<once::LeaseReading> read_lease(Store& store, LeaseId lease, const std::stop_token& stop) {
   const Instant sent_at = store.executor().now();
-  const Instant deadline = sent_at + kLastAsk;
-  const auto ask = [&store, lease, deadline](Store::Done<LeaseInfo> done) {
-    store.lease_info(lease, /*with_keys=*/false, deadline, std::move(done));
-  };
-  const auto info = session::await<Result<LeaseInfo>>(store.executor(), ask,
-                                                      {.deadline = deadline, .stop = stop});
+  const auto info = session::await_call<LeaseInfo>(store, {sent_at + kLastAsk, stop},
+                                                   &Store::lease_info, lease, /*with_keys=*/false);
   if (!info) return info.error();
   return once::LeaseReading{sent_at, store.executor().now(), info->remaining, info->granted};
 }
@@ -173,13 +169,8 @@ Result<once::LeaseReading> read_lease(Store& store, LeaseId lease, const std::st
 // Renews our own lease, because that answer has the term, and comes only from a Raft leader that
 // has taken over the leases.
 Result<std::uint64_t> read_raft_term(session::SessionCore& own, const std::stop_token& stop) {
-  Store& store = own.store();
-  const Instant deadline = store.executor().now() + kLastAsk;
-  const auto ask = [&store, lease = own.lease(), deadline](Store::Done<Renewal> done) {
-    store.renew(lease, deadline, std::move(done));
-  };
-  const auto renewal =
-      session::await<Result<Renewal>>(store.executor(), ask, {.deadline = deadline, .stop = stop});
+  const WaitLimit limit{own.executor().now() + kLastAsk, stop};
+  const auto renewal = session::await_call<Renewal>(own.store(), limit, &Store::renew, own.lease());
   if (renewal) return renewal->header.raft_term;
   const Error& error = renewal.error();
   if (error.code != Errc::not_found) return error;

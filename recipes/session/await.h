@@ -41,11 +41,13 @@ void post_result(Executor& executor, Store::Done<T> done, auto result) {
   });
 }
 
-// Calls a method of the store with `args`, and waits for its answer until `deadline`.
+// Calls a method of the store with `args` and the deadline of `limit`, and waits for its response.
 template <class T, class Method, class... Args>
-Result<T> await_call(Store& store, Instant deadline, Method method, Args... args) {
-  const auto call = [=, &store](auto done) { (store.*method)(args..., deadline, std::move(done)); };
-  return await<Result<T>>(store.executor(), call, {.deadline = deadline});
+Result<T> await_call(Store& store, const WaitLimit& limit, Method method, Args... args) {
+  const auto call = [=, &store, deadline = limit.deadline](auto done) {
+    (store.*method)(args..., deadline, std::move(done));
+  };
+  return await<Result<T>>(store.executor(), call, limit);
 }
 
 // Like await(), but faster. Only for tasks that lead to no user's code: see store/caller_runs.h.

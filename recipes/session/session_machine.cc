@@ -63,22 +63,15 @@ void SessionMachine::open(Instant now) {
   send_grant(now);
 }
 
-void SessionMachine::send_grant(Instant now) {
-  awaits_grant_ = true;
-  if (!grant_unknown_) {
-    next_send_ = now + kFirstShortGrantDelay;
-    return send_patient_grant();
-  }
-  next_send_ = Instant::max();
-  actions_.emplace_back(
-      SendGrant{lease_, config_.ttl, std::min(now + kGrantTimeout, open_deadline_)});
-}
-
 // The grant is often a client's first write, so nobody knows yet whether silence means a slow
 // cluster or a frozen member. So the first attempt waits as long as the user allows, while short
 // ones beside it look for another member. The store grants an id only once.
-void SessionMachine::send_patient_grant() {
-  actions_.emplace_back(SendGrant{lease_, config_.ttl, open_deadline_});
+void SessionMachine::send_grant(Instant now) {
+  awaits_grant_ = true;
+  const bool is_short = grant_unknown_;
+  next_send_ = is_short ? Instant::max() : now + kFirstShortGrantDelay;
+  const Instant end = is_short ? std::min(now + kGrantTimeout, open_deadline_) : open_deadline_;
+  actions_.emplace_back(SendGrant{lease_, config_.ttl, end});
 }
 
 void SessionMachine::send_renew(Instant now) {

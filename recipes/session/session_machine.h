@@ -138,7 +138,6 @@ class SessionMachine {
  private:
   void draw_lease();
   void send_grant(Instant now);
-  void send_patient_grant();
   void send_renew(Instant now);
   void acknowledge(Instant now, Instant sent_at, Duration ttl);
   void note_header(Instant now, const ResponseHeader& header);

@@ -15,6 +15,7 @@
 #include "conclave/machine/wait_list.h"
 #include "conclave/session/handler.h"
 #include "conclave/session/session_core.h"
+#include "conclave/store/async_call.h"
 #include "conclave/store/lasting_refusal.h"
 
 namespace conclave::session {
@@ -100,15 +101,9 @@ class SessionSource final : public SessionMember,
 
  private:
   template <class T>
-  struct Call {
-    void finish(Result<T> result) {
-      if (const Handler<T> handler = std::exchange(done, nullptr)) handler(std::move(result));
-    }
-
+  struct Call : PendingCall<T> {
     SessionWait limits;
     std::function<void(const Core&, Handler<T>)> attempt;
-    Handler<T> done;
-    std::optional<std::stop_callback<Executor::Task>> on_shutdown;
   };
 
   template <class T>

@@ -19,10 +19,10 @@ constexpr Duration kRenewalIntervalMax = std::chrono::seconds(3);
 LeaseId renewed_lease(Store& store, LeaseId lease, std::chrono::seconds ttl) {
   const Instant deadline = store.executor().now() + kReportTimeout;
   if (lease != 0) {
-    const auto renewal = session::await_call<Renewal>(store, deadline, &Store::renew, lease);
+    const auto renewal = session::await_call<Renewal>(store, {deadline}, &Store::renew, lease);
     if (renewal || renewal.error().code != Errc::not_found) return lease;
   }
-  const auto grant = session::await_call<Grant>(store, deadline, &Store::grant, ttl, LeaseId{0});
+  const auto grant = session::await_call<Grant>(store, {deadline}, &Store::grant, ttl, LeaseId{0});
   return grant ? grant->id : 0;
 }
 

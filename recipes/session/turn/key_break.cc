@@ -77,9 +77,9 @@ std::optional<BreakWrite> next_move_of_leader(const Contender& leader, const Lea
 
 // If we lack the permission to revoke, the leader learns of the break only when its key is gone.
 void end_session(Store& store, LeaseId id, Instant deadline) {
-  const auto session = await_call<LeaseInfo>(store, deadline, &Store::lease_info, id, true);
+  const auto session = await_call<LeaseInfo>(store, {deadline}, &Store::lease_info, id, true);
   if (session && may_end_session(*session))
-    static_cast<void>(await_call<void>(store, deadline, &Store::revoke, id));
+    static_cast<void>(await_call<void>(store, {deadline}, &Store::revoke, id));
 }
 
 Error of_move(Error error) {
@@ -131,7 +131,7 @@ Result<bool> write_break(Store& store, const Contender& holder, bool force, cons
   const LeaseId id = session_lease_of(holder);
   Result<LeaseInfo> session = LeaseInfo{.remaining = Duration(-1), .granted = {}, .keys = {}};
   if (!force && id != 0)
-    session = await_call<LeaseInfo>(store, deadline, &Store::lease_info, id, false);
+    session = await_call<LeaseInfo>(store, {deadline}, &Store::lease_info, id, false);
   if (!session) return session.error();
   if (is_leader(holder) && session->remaining > kSessionMax) {
     return Error{Errc::refused,
@@ -141,7 +141,7 @@ Result<bool> write_break(Store& store, const Contender& holder, bool force, cons
   std::optional<BreakWrite> write = next_break_write(holder, *session, random_seed());
   if (!write) return false;
   if (const std::optional<Duration> ttl = write->ttl) {
-    const auto granted = await_call<Grant>(store, deadline, &Store::grant, *ttl, write->lease);
+    const auto granted = await_call<Grant>(store, {deadline}, &Store::grant, *ttl, write->lease);
     if (!granted) return of_move(granted.error());
     std::get<Put>(write->txn.success.front()).lease = granted->id;
   }
