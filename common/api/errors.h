@@ -117,9 +117,13 @@ RefusalText text_of(Refusal refusal);
 std::string status_text(Refusal refusal);
 std::string status_text(StatusCode code, std::string_view text);
 
-// The state machine's answer: a reply, or the refusal that the client is told.
+// The Result of a step in serving a client: its value, or the refusal that the client is told.
 template <class T>
 using Reply = Result<T, Refusal>;
+
+inline bool operator==(const Reply<void>& reply, Refusal refusal) {
+  return !reply && reply.error() == refusal;
+}
 
 // The texts of WatchResponse.cancel_reason.
 inline constexpr std::string_view kWatchDuplicateId =

@@ -1,37 +1,29 @@
 #pragma once
 
 #include <memory>
-#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "conclave/api/errors.h"
 
 namespace conclave::api {
 
-// The end of a call, as the client sees it: success, a refusal of the table in errors.h, or a
-// refusal with another server's code and text, which a proxy passes on unchanged.
-class Outcome {
+// The end of a call, as the client sees it: a Reply whose refusal may also have a code and a text
+// that are not in the table of errors.h, such as those of the server behind a proxy. The error() of
+// such a refusal is `unhealthy`.
+class Outcome : public Reply<void> {
  public:
-  Outcome() = default;                                            // success
-  Outcome(std::nullopt_t) {}                                      // NOLINT: implicit on purpose
-  Outcome(Refusal refusal) : refusal_(refusal) {}                 // NOLINT: implicit on purpose
-  Outcome(std::optional<Refusal> refusal) : refusal_(refusal) {}  // NOLINT: implicit on purpose
+  Outcome() = default;                                // success
+  Outcome(Reply<void> reply) : Reply<void>(reply) {}  // NOLINT: implicit on purpose
+  Outcome(Refusal refusal) : Reply<void>(refusal) {}  // NOLINT: implicit on purpose
+  Outcome(StatusCode code, std::string text)
+      : Reply<void>(Refusal::unhealthy),
+        words_(std::make_shared<const Words>(Words{code, std::move(text)})) {}
 
-  static Outcome said(StatusCode code, std::string text) {
-    Outcome outcome(Refusal::unhealthy);
-    outcome.words_ = std::make_shared<const Words>(Words{code, std::move(text)});
-    return outcome;
-  }
-
-  bool is_refused() const { return refusal_.has_value(); }
   bool is_in_other_words() const { return words_ != nullptr; }
-  // Only for a refusal.
-  StatusCode code() const { return words_ ? words_->code : text_of(*refusal_).code; }
-  std::string text() const { return words_ ? words_->text : std::string(text_of(*refusal_).text); }
-
-  // For callers that need no text for a client. A refusal of another server becomes `unhealthy`.
-  operator std::optional<Refusal>() const { return refusal_; }  // NOLINT: implicit on purpose
+  StatusCode code() const { return status().code; }
+  std::string_view text() const { return status().text; }
 
  private:
   struct Words {
@@ -39,7 +31,11 @@ class Outcome {
     std::string text;
   };
 
-  std::optional<Refusal> refusal_;
+  RefusalText status() const {
+    if (has_value()) return {StatusCode::ok, ""};
+    return words_ ? RefusalText{words_->code, words_->text} : text_of(error());
+  }
+
   std::shared_ptr<const Words> words_;
 };
 

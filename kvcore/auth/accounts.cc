@@ -246,10 +246,10 @@ bool Accounts::allows(const Rights& rights, const Need& need, const lease::Lesso
   }
 }
 
-std::optional<Refusal> Accounts::refuse(const Caller& caller, const User* user, const Need& need,
-                                        const lease::Lessor& lessor) const {
+api::Reply<void> Accounts::check_need(const Caller& caller, const User* user, const Need& need,
+                                      const lease::Lessor& lessor) const {
   using Kind = Need::Kind;
-  if (need.kind == Kind::login) return std::nullopt;
+  if (need.kind == Kind::login) return {};
   if (user == nullptr) {
     const bool asks_for_root =
         need.kind == Kind::root || need.kind == Kind::self || need.kind == Kind::role;
@@ -259,19 +259,20 @@ std::optional<Refusal> Accounts::refuse(const Caller& caller, const User* user, 
                        (need.kind == Kind::self && need.key == caller.user) ||
                        (need.kind == Kind::role && user->has_role(need.key)) ||
                        allows(rights_of(caller.user, *user), need, lessor);
-  return allowed ? std::nullopt : std::optional(Refusal::permission_denied);
+  if (!allowed) return Refusal::permission_denied;
+  return {};
 }
 
-std::optional<Refusal> Accounts::refusal_of(const Caller& caller, const Needs& needs,
-                                            const lease::Lessor& lessor) const {
-  if (!enabled_ || needs.empty()) return std::nullopt;
+api::Reply<void> Accounts::check(const Caller& caller, const Needs& needs,
+                                 const lease::Lessor& lessor) const {
+  if (!enabled_ || needs.empty()) return {};
   if (caller.user.empty()) return Refusal::user_name_empty;
   const User* user = find(users_, caller.user);
   if (user != nullptr && user->since > caller.revision) return Refusal::old_auth_revision;
   for (const Need& need : needs) {
-    if (const auto refusal = refuse(caller, user, need, lessor)) return refusal;
+    if (auto allowed = check_need(caller, user, need, lessor); !allowed) return allowed;
   }
-  return std::nullopt;
+  return {};
 }
 
 std::optional<std::string> Accounts::take_write() {

@@ -65,10 +65,9 @@ class Accounts {
   // False if the user was deleted, created again or given another password after `caller.revision`.
   bool is_valid(const Caller& caller) const;
 
-  // Returns why the caller may not make a request with these needs; nothing if the caller has all
-  // the rights, or if authentication is off.
-  std::optional<api::Refusal> refusal_of(const Caller& caller, const Needs& needs,
-                                         const lease::Lessor& lessor) const;
+  // Succeeds if the caller has the permissions for all these needs, or if authentication is off.
+  api::Reply<void> check(const Caller& caller, const Needs& needs,
+                         const lease::Lessor& lessor) const;
 
   // Returns the record to store, if anything has changed since the last call.
   std::optional<std::string> take_write();
@@ -97,8 +96,8 @@ class Accounts {
   void changed();
   const Rights& rights_of(const std::string& name, const User& user) const;
   bool allows(const Rights& rights, const Need& need, const lease::Lessor& lessor) const;
-  std::optional<api::Refusal> refuse(const Caller& caller, const User* user, const Need& need,
-                                     const lease::Lessor& lessor) const;
+  api::Reply<void> check_need(const Caller& caller, const User* user, const Need& need,
+                              const lease::Lessor& lessor) const;
 
   bool enabled_ = false;
   std::uint64_t revision_ = 1;

@@ -153,8 +153,9 @@ void CertificateMonitor::report(std::time_t now) {
   check(now);
   for (const WatchedFile& file : files_) {
     if (file.port == nullptr) continue;
-    if (const std::string refusal = file.certificates->refusal(); !refusal.empty()) {
-      log_.error("the former certificate stays in use", {{"for", file.port}, {"error", refusal}});
+    if (const Result<void> loaded = file.certificates->last_reload(); !loaded) {
+      log_.error("the former certificate stays in use",
+                 {{"for", file.port}, {"error", loaded.error().message}});
       continue;
     }
     const auto validity = tls::validity_of_chain(file.certificates->current(now)->certificate);

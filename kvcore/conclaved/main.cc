@@ -155,9 +155,9 @@ front::Hooks hooks_of(const CertificateMonitor& certificates, const RevocationKe
 
 RoleHooks role_hooks_of(const CertificateMonitor& certificates, RevocationKeeper& revocations) {
   return {.on_roles = [&revocations](const auto& roles) { revocations.learn(roles); },
-          .objection_to =
+          .check_change =
               [&certificates, &revocations](const api::AnyCall& call) {
-                return revocations.objection_to(call, certificates.own_certificates(),
+                return revocations.check_change(call, certificates.own_certificates(),
                                                 std::time(nullptr));
               }};
 }

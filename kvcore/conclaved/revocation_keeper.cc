@@ -140,36 +140,39 @@ void RevocationKeeper::note_trouble(std::string& trouble, const std::string& tex
   if (!text.empty()) log_.warn(text);
 }
 
-std::string RevocationKeeper::objection_to(const api::AnyCall& call,
-                                           const std::vector<std::string>& own_certificates,
-                                           std::time_t now) const {
+Result<void> RevocationKeeper::check_change(const api::AnyCall& call,
+                                            const std::vector<std::string>& own_certificates,
+                                            std::time_t now) const {
+  const auto refuse = [](std::string why) { return Error{Errc::refused, std::move(why)}; };
   if (const auto* deletion = std::get_if<api::RoleDeleteCall>(&call)) {
     const std::string& role = deletion->request->role();
-    if (!gate_->list()->entries().contains(role)) return "";
+    if (!gate_->list()->entries().contains(role)) return {};
     const std::string undo = tls::cancellation_of(role);
-    return "this role belongs to the list of revoked certificates, and cannot be deleted" +
-           (undo == role ? "" : "; to accept the certificates again, add the role " + undo);
+    return refuse("this role belongs to the list of revoked certificates, and cannot be deleted" +
+                  (undo == role ? "" : "; to accept the certificates again, add the role " + undo));
   }
   const auto* addition = std::get_if<api::RoleAddCall>(&call);
-  if (addition == nullptr) return "";
+  if (addition == nullptr) return {};
   const std::string& entry = addition->request->name();
   // An entry that is already enforced, such as one from store_missing(), can do no new harm.
-  if (!tls::is_revocation_entry(entry) || gate_->list()->entries().contains(entry)) return "";
+  if (!tls::is_revocation_entry(entry) || gate_->list()->entries().contains(entry)) return {};
   tls::RevocationList added;
   added.add(entry);
   if (tls::cutoff_of(entry).value_or(0) > now + kCutoffAheadMax_s) {
-    return "the revocation's time lies in the future, so it would also refuse new certificates; "
-           "check the clocks";
+    return refuse(
+        "the revocation's time lies in the future, so it would also refuse new certificates; "
+        "check the clocks");
   }
   if (covers_any(added, own_certificates)) {
-    return "the revocation covers the certificate of a running member; first remove that member, "
-           "or install a new certificate on it";
+    return refuse(
+        "the revocation covers the certificate of a running member; first remove that member, "
+        "or install a new certificate on it");
   }
   if (addition->credentials != nullptr &&
       gate_->would_cut_all(added, addition->credentials->certificate_name)) {
-    return "the revocation covers your own certificate; first connect with a new one";
+    return refuse("the revocation covers your own certificate; first connect with a new one");
   }
-  return "";
+  return {};
 }
 
 void RevocationKeeper::describe(std::vector<std::string> own_certificates,

@@ -38,9 +38,10 @@ class RevocationKeeper {
 
   // Enforces and saves the revocations among `roles`, which must name all roles in the store.
   void learn(const std::vector<std::string>& roles);
-  // Returns why `call` must not add or delete a revocation's role, or "" if the call is allowed.
-  std::string objection_to(const api::AnyCall& call,
-                           const std::vector<std::string>& own_certificates, std::time_t now) const;
+  // Fails with Errc::refused if `call` must not add or delete a revocation's role.
+  Result<void> check_change(const api::AnyCall& call,
+                            const std::vector<std::string>& own_certificates,
+                            std::time_t now) const;
 
   // Adds this server's revocation report and its warnings about revocations to `status`.
   void describe(std::vector<std::string> own_certificates,

@@ -34,7 +34,7 @@ std::string WaitingHandler::why_not_joined() const {
 api::Outcome WaitingHandler::refusal_of(const api::AnyCall& call) const {
   if (!std::holds_alternative<api::StatusCall>(call)) return api::Refusal::no_leader;
   const std::lock_guard lock(mutex_);
-  return api::Outcome::said(api::StatusCode::unavailable, "waiting to start: " + reason_);
+  return {api::StatusCode::unavailable, "waiting to start: " + reason_};
 }
 
 void WaitingHandler::submit(const api::AnyCall& call, Done done) {

@@ -100,10 +100,10 @@ class Checker {
     return second && second->version == first->version;
   }
 
-  // Returns what is wrong, or nothing.
-  std::optional<std::string> check() {
+  // The error says what is wrong.
+  Result<void, std::string> check() {
     const std::optional<Meta> meta = newest_meta();
-    if (!meta) return "its first pages are no beginning of a store";
+    if (!meta) return std::string("its first pages are no beginning of a store");
     page_bytes_ = meta->free.pad;
     last_page_ = meta->last_page;
     used_.resize(file_.size() / page_bytes_);
@@ -119,7 +119,7 @@ class Checker {
       }
     }
     if (last_page_ >= pages) fail(last_page_, "it is said to be the last one, and there are fewer");
-    return wrong_;
+    return soundness_;
   }
 
  private:
@@ -155,7 +155,7 @@ class Checker {
   }
 
   bool fail(std::uint64_t page, const std::string& what) {
-    if (!wrong_) wrong_ = formatted("page {}: {}", page, what);
+    if (soundness_) soundness_ = formatted("page {}: {}", page, what);
     return false;
   }
 
@@ -304,7 +304,7 @@ class Checker {
   std::uint64_t last_page_ = 0;
   std::vector<bool> used_;
   std::vector<std::uint64_t> free_;
-  std::optional<std::string> wrong_;
+  Result<void, std::string> soundness_;
 };
 
 struct Unmap {
@@ -329,8 +329,8 @@ Result<void> check_pages(const std::string& file) {
   if (checker.is_of_another_version()) {
     return Error{Errc::refused, file + " was written by another version of LMDB"};
   }
-  const std::optional<std::string> wrong = checker.check();
-  if (wrong) return Error{Errc::corrupt, file + " is damaged, " + *wrong};
+  const auto sound = checker.check();
+  if (!sound) return Error{Errc::corrupt, file + " is damaged, " + sound.error()};
   return {};
 }
 

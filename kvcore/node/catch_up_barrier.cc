@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <memory>
-#include <optional>
 #include <variant>
 
 namespace conclave::server {
@@ -27,10 +26,9 @@ bool CatchUpBarrier::holds(CoreQueue::Submission& submission) {
 }
 
 void CatchUpBarrier::read_ended(const api::Outcome& outcome) {
-  const std::optional<api::Refusal> refusal = outcome;
   is_reading_ = false;
   // The alarm CORRUPT refuses all reads, and clearing it takes a write, so let writes pass.
-  if (!refusal || refusal == api::Refusal::corrupt) is_raised_ = false;
+  if (outcome || outcome == api::Refusal::corrupt) is_raised_ = false;
   for (Held& held : std::exchange(held_, {})) {
     // If the accounts have changed, the call's certificate may have been revoked. Nothing was
     // proposed, so a client that is still allowed can safely retry.

@@ -22,7 +22,7 @@ bool CoreQueue::unless_closed(const std::function<void()>& action) {
 }
 
 void CoreQueue::submit(Submission submission) {
-  std::optional<api::Refusal> refusal;
+  api::Refusal refusal{};
   {
     const std::lock_guard guard(mutex_);
     if (closed_) {

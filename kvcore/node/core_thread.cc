@@ -305,10 +305,9 @@ void CoreThread::start_call(CoreQueue::Submission& submission, Instant now) {
   if (role_hooks_.on_roles && !status_.is_learner && barrier_.holds(submission)) return;
   const bool changes_roles = std::holds_alternative<api::RoleAddCall>(submission.call) ||
                              std::holds_alternative<api::RoleDeleteCall>(submission.call);
-  if (changes_roles && role_hooks_.objection_to) {
-    if (std::string why = role_hooks_.objection_to(submission.call); !why.empty()) {
-      return submission.done(
-          api::Outcome::said(api::StatusCode::failed_precondition, std::move(why)));
+  if (changes_roles && role_hooks_.check_change) {
+    if (const Result<void> allowed = role_hooks_.check_change(submission.call); !allowed) {
+      return submission.done({api::StatusCode::failed_precondition, allowed.error().message});
     }
   }
   if (free_slots_.empty()) {
@@ -413,10 +412,9 @@ void CoreThread::answer(replica::Output& output) {
     free_slots_.push_back(answer.id);
     Done done = std::exchange(slots_[answer.id].done, nullptr);
     if (is_encoded_apart(answer, std::exchange(slots_[answer.id].room, nullptr))) {
-      response_thread_->run_soon(
-          [done = std::move(done), refusal = answer.refusal] { done(refusal); });
+      response_thread_->run_soon([done = std::move(done), reply = answer.reply] { done(reply); });
     } else {
-      done(answer.refusal);
+      done(answer.reply);
     }
   }
   watch_sinks_.deliver(output.deliveries);

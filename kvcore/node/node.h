@@ -31,8 +31,8 @@ struct RoleHooks {
   // Gets the names of all roles: before the node opens a port, and after each change of the
   // accounts, before that change is answered.
   std::function<void(const std::vector<std::string>& roles)> on_roles{};
-  // Gets each call that adds or deletes a role. Returns why it is refused, or "".
-  std::function<std::string(const api::AnyCall& call)> objection_to{};
+  // Gets each call that adds or deletes a role. The client gets the message of an error.
+  std::function<Result<void>(const api::AnyCall& call)> check_change{};
 };
 
 struct NodeOptions {

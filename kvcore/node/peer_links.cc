@@ -264,21 +264,19 @@ void PeerLinks::accepted(transport::MemberId peer) {
   core_.post([peer](replica::Replica& replica) { replica.accept(peer); });
 }
 
-std::optional<transport::LinkRefusal> PeerLinks::refuse(const transport::Identity& from,
-                                                        transport::MemberId) {
+transport::LinkCheck PeerLinks::check_peer(const transport::Identity& from, transport::MemberId) {
   const std::lock_guard guard(mutex_);
-  auto refusal = replica::refusal_of_peer(membership_, self_.lineage,
-                                          {from.member, from.incarnation, from.lineage});
-  if (!refusal) return std::nullopt;
-  return transport::LinkRefusal{std::move(refusal->reason), refusal->is_final,
-                                refusal->is_given_up ? self_.incarnation : 0};
+  const auto checked = replica::check_peer(membership_, self_.lineage,
+                                           {from.member, from.incarnation, from.lineage});
+  if (checked) return {};
+  const auto& [reason, is_final, is_given_up] = checked.error();
+  return transport::LinkRefusal{reason, is_final, is_given_up ? self_.incarnation : 0};
 }
 
 // The refusal is final, because the cluster's level never falls. The peer exits with this reason.
-std::optional<transport::LinkRefusal> PeerLinks::refuse_level(transport::MemberId peer,
-                                                              Level level) {
+transport::LinkCheck PeerLinks::check_level(transport::MemberId peer, Level level) {
   const std::lock_guard guard(mutex_);
-  if (level >= membership_.level()) return std::nullopt;
+  if (level >= membership_.level()) return {};
   return transport::LinkRefusal{
       formatted("the cluster has level {}, and the program of member {} only level {}: upgrade it",
                 membership_.level(), hex(peer), level),

@@ -85,10 +85,8 @@ class PeerLinks final : private transport::Events {
   void refused(transport::MemberId peer, transport::LinkRefusal refusal) override;
   void copy_refused(transport::MemberId peer, const std::string& text) override;
   void accepted(transport::MemberId peer) override;
-  std::optional<transport::LinkRefusal> refuse(const transport::Identity& from,
-                                               transport::MemberId to) override;
-  std::optional<transport::LinkRefusal> refuse_level(transport::MemberId peer,
-                                                     Level level) override;
+  transport::LinkCheck check_peer(const transport::Identity& from, transport::MemberId to) override;
+  transport::LinkCheck check_level(transport::MemberId peer, Level level) override;
   std::unique_ptr<transport::SnapshotSink> snapshot_begins(
       const transport::Identity& from) override;
   std::string description() override;

@@ -43,8 +43,7 @@ class EmptyMemberEvents final : public transport::Events {
   void not_reached(transport::MemberId, std::string) override {}
   void refused(transport::MemberId, transport::LinkRefusal) override {}
   void accepted(transport::MemberId) override {}
-  std::optional<transport::LinkRefusal> refuse(const transport::Identity&,
-                                               transport::MemberId) override {
+  transport::LinkCheck check_peer(const transport::Identity&, transport::MemberId) override {
     return transport::LinkRefusal{"this member has no data yet"};
   }
   std::unique_ptr<transport::SnapshotSink> snapshot_begins(const transport::Identity&) override {

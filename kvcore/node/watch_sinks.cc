@@ -53,7 +53,7 @@ std::unique_ptr<WatchStream> WatchSinks::open(std::shared_ptr<WatchSink> sink) {
   // prevent the end.
   const bool posted = !queue_.is_ending() && queue_.post([this, id, sink] {
     if (is_stopped_) return sink->close(api::Refusal::stopped);
-    if (const auto refusal = replica_.refuse_watches()) return sink->close(*refusal);
+    if (auto serves = replica_.check_serves_watches(); !serves) return sink->close(serves.error());
     // A stalled member refuses the stream only at its next tick, because some clients try again
     // without a pause.
     if (!replica_.stall().is_behind) replica_.watches().open(id, sink->room());

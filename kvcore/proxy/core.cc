@@ -163,7 +163,7 @@ void Core::finish(CallId id, const Outcome& outcome) {
 }
 
 void Core::judge_token(const std::string& token, const Outcome& outcome) {
-  if (!outcome.is_refused()) return;
+  if (outcome) return;
   if (client::judge_text(outcome.text()).fate == Fate::token_rejected) caches_.logins.forget(token);
 }
 
@@ -336,7 +336,7 @@ void Core::read(const api::RangeCall& call, Done done) {
   const ReadCache::Waiter waiter = [this, id, response = call.response](const Outcome& outcome,
                                                                         const std::string& bytes) {
     if (!is_pending(id)) return;
-    const bool is_readable = outcome.is_refused() || front::decode_response(bytes, *response);
+    const bool is_readable = !outcome || front::decode_response(bytes, *response);
     finish(id, is_readable ? outcome : relayed({Errc::unavailable, "a malformed reply"}, {}));
   };
   const std::string& token = token_client->token;
@@ -409,7 +409,7 @@ void Core::choose_token(const std::string& key, const std::string& fresh) {
 }
 
 void Core::end_login(const std::string& key, const Outcome& outcome, const std::string& token) {
-  if (!outcome.is_refused()) token_clients_.get(token);  // marks the token as used
+  if (outcome) token_clients_.get(token);  // marks the token as used
   if (const auto next = caches_.logins.end(key, outcome, token)) log_in_at_store(key, *next);
 }
 
@@ -422,7 +422,7 @@ void Core::open_snapshot(const api::SnapshotRightCall& call, Done done) {
       upstream_, token, [this, id, token, alive = std::weak_ptr(alive_)](const Outcome& outcome) {
         if (alive.expired()) return;
         judge_token(token, outcome);
-        if (outcome.is_refused() || !is_pending(id)) snapshots_.erase(id);
+        if (!outcome || !is_pending(id)) snapshots_.erase(id);
         finish(id, outcome);
       });
   snapshots_[id] = {call.credentials, std::move(stream), upstream_.executor.now()};

@@ -43,7 +43,7 @@ bool Logins::wait(const std::string& key, const etcdserverpb::AuthenticateReques
 std::optional<etcdserverpb::AuthenticateRequest> Logins::end(const std::string& key,
                                                              const api::Outcome& outcome,
                                                              const std::string& token) {
-  if (!outcome.is_refused()) {
+  if (outcome) {
     if (tokens_.size() >= kTokensMax) tokens_.clear();
     tokens_[key] = token;
   }

@@ -67,7 +67,7 @@ void PagedLists::answered(Id id, const api::Outcome& outcome) {
   bytes_in_flight(list) -= list.expected_bytes;
   const std::unique_ptr<etcdserverpb::RangeResponse> page = std::move(list.page);
   if (list.stage == Stage::whole) return end(id, outcome);
-  if (!outcome.is_refused()) return take_page(id, list, *page);
+  if (outcome) return take_page(id, list, *page);
   // A member that lags may not have the revision of the first page yet.
   const std::optional<api::Refusal> refusal = client::refusal_with_text(outcome.text());
   const bool lacks_revision =

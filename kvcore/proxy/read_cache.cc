@@ -41,7 +41,7 @@ void ReadCache::end(ReadId read, const api::Outcome& outcome, const std::string&
                     std::int64_t revision) {
   for (auto entry = entries_.begin(); entry != entries_.end(); ++entry) {
     if (entry->second.read != read) continue;
-    if (outcome.is_refused() || response.size() > kResponseBytesMax) {
+    if (!outcome || response.size() > kResponseBytesMax) {
       entries_.erase(entry);
     } else {
       entry->second.response = std::make_shared<const std::string>(response);

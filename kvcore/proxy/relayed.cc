@@ -23,8 +23,7 @@ api::StatusCode code_of(const CallStatus& status) {
 
 Outcome unknown_outcome(const std::string& text) {
   const bool is_stores = text.starts_with("etcdserver: ");
-  return Outcome::said(api::StatusCode::unavailable,
-                       is_stores ? text : std::string(kUnknownOutcome));
+  return {api::StatusCode::unavailable, is_stores ? text : std::string(kUnknownOutcome)};
 }
 
 }  // namespace
@@ -43,7 +42,7 @@ Outcome relayed(const Error& error, const CallStatus& last) {
   if (last.code == 0 || !last.sent) return Refusal::no_leader;
   const Fate fate = client::judge(last).fate;
   if (fate == Fate::unknown) return unknown_outcome(last.message);
-  return refusal ? Outcome(*refusal) : Outcome::said(code, last.message);
+  return refusal ? Outcome(*refusal) : Outcome(code, last.message);
 }
 
 Outcome refusal_with(std::string_view text) {

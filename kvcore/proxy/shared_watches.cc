@@ -365,13 +365,13 @@ bool SharedWatches::ask_progress(Watcher& watcher, std::uint64_t question) {
   return true;
 }
 
-std::optional<api::Refusal> SharedWatches::refusal() const {
+api::Reply<void> SharedWatches::check_served() const {
   for (const auto& [scope, group] : groups_) {
     for (const auto& each : group->watches) {
-      if (const auto refusal = each->watch->refusal()) return refusal;
+      if (auto served = each->watch->check_served(); !served) return served;
     }
   }
-  return std::nullopt;
+  return {};
 }
 
 void SharedWatches::tick() {

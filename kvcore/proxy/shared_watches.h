@@ -103,8 +103,8 @@ class SharedWatches {
 
   // Call it once a second.
   void tick();
-  // The StoreWatch::refusal() of any watch that has one.
-  std::optional<api::Refusal> refusal() const;
+  // Fails if StoreWatch::check_served() does for any watch.
+  api::Reply<void> check_served() const;
 
   std::size_t size() const { return size_; }  // watches at the store
 

@@ -119,12 +119,12 @@ void StoreWatch::resume() {
   }
 }
 
-std::optional<api::Refusal> StoreWatch::refusal() const {
+api::Reply<void> StoreWatch::check_served() const {
   constexpr Duration kElectionTime = std::chrono::seconds(2);
-  if (refusals_ <= upstream_.endpoints.size()) return std::nullopt;
+  if (refusals_ <= upstream_.endpoints.size()) return {};
   const bool may_be_electing = last_refusal_ == api::Refusal::no_leader &&
                                upstream_.executor.now() - first_refused_at_ < kElectionTime;
-  return may_be_electing ? std::nullopt : std::optional(last_refusal_);
+  return may_be_electing ? api::Reply<void>() : last_refusal_;
 }
 
 void StoreWatch::closed(const CallStatus& status) {

@@ -72,9 +72,9 @@ class StoreWatch {
   void pause();
   void resume();
 
-  // Why no member serves this watch, if all that can be reached keep refusing it: `unhealthy` if
+  // Fails if all members that can be reached keep refusing this watch: with `unhealthy` if
   // they are stalled, and `no_leader` if they have had none for longer than an election takes.
-  std::optional<api::Refusal> refusal() const;
+  api::Reply<void> check_served() const;
 
  private:
   void connect();

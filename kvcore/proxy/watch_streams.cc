@@ -90,7 +90,7 @@ void WatchStreams::acknowledge(StreamId id) {
 
 void WatchStreams::tick() {
   watches_.tick();
-  if (watches_.refusal() != api::Refusal::unhealthy) return;
+  if (watches_.check_served() != api::Refusal::unhealthy) return;
   while (!streams_.empty()) {
     const StreamId id = streams_.begin()->first;
     close(id);

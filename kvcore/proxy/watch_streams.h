@@ -63,7 +63,7 @@ class WatchStreams final : private SharedWatches::Owner {
   // a member does itself, so that the clients go elsewhere.
   void tick();
   // Whether the watches receive nothing because no member that can be reached has a leader.
-  bool is_cut_off() const { return watches_.refusal() == api::Refusal::no_leader; }
+  bool is_cut_off() const { return watches_.check_served() == api::Refusal::no_leader; }
 
   std::size_t watchers() const { return watcher_count_; }
   std::size_t store_watches() const { return watches_.size(); }

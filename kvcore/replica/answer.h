@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 
 #include <google/protobuf/message.h>
 
@@ -19,10 +18,10 @@ constexpr bool is_own_call(RequestId id) {
   return id >> 62 == 1;
 }
 
-// Tells the caller that a call has ended: its response is filled in, or `refusal` says why not.
+// Tells the caller that a call has ended: its response is filled in, or `reply` says why not.
 struct Answer {
   RequestId id;
-  std::optional<api::Refusal> refusal;
+  api::Reply<void> reply;
   std::uint64_t bytes = 0;  // of the response, about, if a long read has made it
 };
 

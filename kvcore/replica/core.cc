@@ -34,11 +34,11 @@ Core::Core(Options options_, raft::InitialState initial, StateMachine state_, Ra
 
 // A client may repeat a write that was refused, so one that was carried out must never seem to be.
 void Core::answer_carried_out(Answer answer) {
-  const bool has_failed = carried_out.erase(answer.id) > 0 && answer.refusal;
+  const bool has_failed = carried_out.erase(answer.id) > 0 && !answer.reply;
   if (has_failed) {
-    answer.refusal = answer.refusal == api::Refusal::response_too_large
-                         ? api::Refusal::done_but_response_too_large
-                         : api::Refusal::timeout;
+    answer.reply = answer.reply == api::Refusal::response_too_large
+                       ? api::Refusal::done_but_response_too_large
+                       : api::Refusal::timeout;
   }
   (is_own_call(answer.id) ? own_answers : output.answers).push_back(answer);
 }

@@ -54,7 +54,7 @@ struct Core {
   // transferring leadership.
   bool may_send() const { return has_leader() && (!leads() || raft.transferring_to() == 0); }
 
-  void answer(RequestId id, std::optional<api::Refusal> refusal) { answer({id, refusal}); }
+  void answer(RequestId id, api::Reply<void> reply) { answer({id, reply}); }
   void answer(const Answer& answer) {
     if (!carried_out.empty()) return answer_carried_out(answer);
     (is_own_call(answer.id) ? own_answers : output.answers).push_back(answer);

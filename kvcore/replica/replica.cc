@@ -144,11 +144,11 @@ std::optional<Instant> Replica::next_deadline() const {
   return deadline;
 }
 
-std::optional<Refusal> Replica::refuse_watches() const {
+api::Reply<void> Replica::check_serves_watches() const {
   const raft::ConfigState& config = core_.raft.config();
   if (corruption_.holds_back()) return Refusal::no_leader;
   if (!core_.has_data()) return Refusal::unhealthy;  // etcd's Go client then tries again
-  if (config.is_voter(core_.options.self.id)) return std::nullopt;
+  if (config.is_voter(core_.options.self.id)) return {};
   return config.is_learner(core_.options.self.id) ? Refusal::not_supported_for_learner
                                                   : Refusal::no_leader;
 }
@@ -210,7 +210,7 @@ void Replica::detect_stall() {
   if (core_.stall.is_behind && !was_behind) turns_.refuse_all();
 }
 
-std::optional<Error> Replica::reason_to_end(Instant now) {
+Result<void> Replica::check_may_run(Instant now) {
   if (departure_.is_over(now)) {
     return Error{Errc::refused, "this member was removed from the cluster"};
   }
@@ -222,11 +222,12 @@ std::optional<Error> Replica::reason_to_end(Instant now) {
                  "whether they still know it"};
   }
   if (departure_.dismissal()) return Error{Errc::refused, *departure_.dismissal()};
-  return corruption_.failure();
+  if (const auto& failure = corruption_.failure()) return *failure;
+  return {};
 }
 
 Result<void> Replica::process(Instant now) {
-  if (const auto reason = reason_to_end(now)) return *reason;
+  if (Result<void> may_run = check_may_run(now); !may_run) return may_run;
   elections_.replace_leader(now);
   notice_leader(now);
   callers_.note_time(now);
@@ -371,13 +372,13 @@ Result<void> Replica::apply(const raft::Entry& entry, Instant now) {
     return outcome.error();
   }
   core_.clock.observe(core_.state.cluster_time_ms());
-  if (concerns_accounts(proposal) && !outcome->refusal) {
+  if (concerns_accounts(proposal) && outcome->reply) {
     callers_.applied(proposal, entry.index);
     if (!proposal.has_login()) watch_access_.check_watchers();
   }
   if (proposal.revision_bump() > 0) watches_.store_replaced();
   if (ours) quota_.settled(proposal.sequence());
-  if (!ours && !outcome->refusal) queue_writes_.applied(proposal);
+  if (!ours && outcome->reply) queue_writes_.applied(proposal);
   for (const mvcc::SharedEvents& events : outcome->events) {
     watches_.notify(events);
     events->is_held() ? turns_.notify(*events) : turns_.store_replaced();  // all look again
@@ -392,7 +393,7 @@ Result<void> Replica::apply(const raft::Entry& entry, Instant now) {
 
 void Replica::answer_applied(const PendingCalls::Pending& call, const Proposal& proposal,
                              StateMachine::Outcome& outcome, Instant now) {
-  if (outcome.refusal) return core_.answer(call.id, outcome.refusal);
+  if (!outcome.reply) return core_.answer(call.id, outcome.reply);
   core_.fill_header(&header_of(*call.response));
   if (outcome.rest_of_response) {
     outcome.rest_of_response->keep(backlog_.keep_proposal());
@@ -400,7 +401,7 @@ void Replica::answer_applied(const PendingCalls::Pending& call, const Proposal& 
   } else if (proposal.has_compact() && proposal.compact().physical()) {
     compactions_.await_removal(call.id, proposal.compact().revision(), call.deadline);
   } else {
-    core_.answer(call.id, std::nullopt);
+    core_.answer(call.id, {});
   }
 }
 
@@ -419,7 +420,7 @@ Result<void> Replica::apply_config(const raft::Entry& entry) {
   const auto waiting = proposals_.take(proposal.sequence());
   if (!waiting) return {};
   if (fits) members_.fill(proposal.member_change(), *waiting->response);
-  core_.answer(waiting->id, fits ? std::nullopt : std::optional(Refusal::unhealthy));
+  core_.answer(waiting->id, fits ? api::Reply<void>() : Refusal::unhealthy);
   return {};
 }
 

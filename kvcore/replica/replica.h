@@ -213,8 +213,8 @@ class Replica {
   // behind, it refuses every call that needs the newest state, and the driver must end all watch
   // streams, including new ones.
   const Stall& stall() const { return core_.stall; }
-  // The refusal with which a new stream of watches ends, if this member cannot serve it now.
-  std::optional<api::Refusal> refuse_watches() const;
+  // Succeeds if this member can serve a new stream of watches now.
+  api::Reply<void> check_serves_watches() const;
   // Whether an entry that removes this member has been applied. It then serves no client, and ends
   // some election timeouts later, since it may be the only member that knows of the removal.
   bool is_removed() const { return departure_.is_removed(); }
@@ -237,7 +237,7 @@ class Replica {
   Replica(Options options, const mvcc::Storage& storage, raft::InitialState initial,
           StateMachine state, Random random, Instant now);
 
-  std::optional<Error> reason_to_end(Instant now);
+  Result<void> check_may_run(Instant now);
   void notice_leader(Instant now);
   void detect_stall();
   void take_ready(Instant now);

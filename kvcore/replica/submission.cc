@@ -28,11 +28,6 @@ std::uint64_t added_bytes(const api::AnyCall& call) {
       call);
 }
 
-std::optional<Refusal> refusal_of(const api::Reply<void>& validated) {
-  if (validated) return std::nullopt;
-  return validated.error();
-}
-
 bool are_urls(const google::protobuf::RepeatedPtrField<std::string>& texts) {
   return !texts.empty() && std::ranges::all_of(texts, [](const std::string& text) {
     return parse_url(text).has_value() && std::ranges::none_of(text, is_ascii_control);
@@ -54,38 +49,38 @@ etcdserverpb::Member member_of(std::uint64_t id) {
   return member;
 }
 
-// Carries out one call. Each overload returns a refusal, or nothing if the answer will come.
+// Carries out one call. An overload that succeeds has seen to it that the call is answered.
 struct Submission {
   const Submissions::Parts& parts;
   const RequestId id;
   const Instant now;
   const std::optional<Instant> deadline;  // of a write; none: the usual one
 
-  std::optional<Refusal> operator()(const api::RangeCall& call) {
-    if (auto refusal = refusal_of(mvcc::validate(*call.request))) return refusal;
+  api::Reply<void> operator()(const api::RangeCall& call) {
+    if (auto valid = mvcc::validate(*call.request); !valid) return valid;
     return read(call, call.request->serializable());
   }
-  std::optional<Refusal> operator()(const api::PutCall& call) {
-    if (auto refusal = refusal_of(mvcc::validate(*call.request))) return refusal;
+  api::Reply<void> operator()(const api::PutCall& call) {
+    if (auto valid = mvcc::validate(*call.request); !valid) return valid;
     return propose_uncopied(call, &Proposal::unsafe_arena_set_allocated_put,
                             &Proposal::unsafe_arena_release_put);
   }
-  std::optional<Refusal> operator()(const api::DeleteRangeCall& call) {
-    if (auto refusal = refusal_of(mvcc::validate(*call.request))) return refusal;
+  api::Reply<void> operator()(const api::DeleteRangeCall& call) {
+    if (auto valid = mvcc::validate(*call.request); !valid) return valid;
     return propose_as(call, &Proposal::mutable_delete_range);
   }
-  std::optional<Refusal> operator()(const api::TxnCall& call) {
-    const auto valid = mvcc::validate(*call.request, options().max_txn_operations);
-    if (auto refusal = refusal_of(valid)) return refusal;
+  api::Reply<void> operator()(const api::TxnCall& call) {
+    auto valid = mvcc::validate(*call.request, options().max_txn_operations);
+    if (!valid) return valid;
     if (!call.writes(*call.request)) return read(call, api::is_serializable(*call.request));
     return propose_uncopied(call, &Proposal::unsafe_arena_set_allocated_txn,
                             &Proposal::unsafe_arena_release_txn);
   }
-  std::optional<Refusal> operator()(const api::CompactCall& call) {
+  api::Reply<void> operator()(const api::CompactCall& call) {
     return propose_as(call, &Proposal::mutable_compact);
   }
 
-  std::optional<Refusal> operator()(const api::LeaseGrantCall& call) {
+  api::Reply<void> operator()(const api::LeaseGrantCall& call) {
     Proposal proposal;
     *proposal.mutable_lease_grant() = *call.request;
     while (proposal.lease_grant().id() == 0) {
@@ -95,41 +90,39 @@ struct Submission {
     }
     return propose(call, proposal);
   }
-  std::optional<Refusal> operator()(const api::LeaseRevokeCall& call) {
+  api::Reply<void> operator()(const api::LeaseRevokeCall& call) {
     return propose_as(call, &Proposal::mutable_lease_revoke);
   }
-  std::optional<Refusal> operator()(const api::LeaseKeepAliveCall& call) {
-    if (auto refusal = refuse(call)) return refusal;
+  api::Reply<void> operator()(const api::LeaseKeepAliveCall& call) {
+    if (auto allowed = check_caller(call); !allowed) return allowed;
     parts.leases.renew({id, call.request->id(), call.response, now + options().request_timeout});
-    return std::nullopt;
+    return {};
   }
-  std::optional<Refusal> operator()(const api::LeaseTimeToLiveCall& call) {
-    return read(call, false);
-  }
-  std::optional<Refusal> operator()(const api::LeaseLeasesCall& call) { return read(call, false); }
+  api::Reply<void> operator()(const api::LeaseTimeToLiveCall& call) { return read(call, false); }
+  api::Reply<void> operator()(const api::LeaseLeasesCall& call) { return read(call, false); }
 
-  std::optional<Refusal> operator()(const api::StatusCall& call) { return read(call, true); }
-  std::optional<Refusal> operator()(const api::HashKvCall& call) { return read(call, true); }
-  std::optional<Refusal> operator()(const api::DefragmentCall& call) {
-    if (auto refusal = refuse(call)) return refusal;
+  api::Reply<void> operator()(const api::StatusCall& call) { return read(call, true); }
+  api::Reply<void> operator()(const api::HashKvCall& call) { return read(call, true); }
+  api::Reply<void> operator()(const api::DefragmentCall& call) {
+    if (auto allowed = check_caller(call); !allowed) return allowed;
     parts.checkpoints.defragment(id);
-    return std::nullopt;
+    return {};
   }
-  std::optional<Refusal> operator()(const api::AlarmCall& call) {
+  api::Reply<void> operator()(const api::AlarmCall& call) {
     if (!call.writes(*call.request)) return read(call, false);
     Proposal proposal;
     *proposal.mutable_alarm_change()->mutable_request() = *call.request;
     return propose(call, proposal);
   }
-  std::optional<Refusal> operator()(const api::MoveLeaderCall& call) {
-    if (auto refusal = refuse(call)) return refusal;
+  api::Reply<void> operator()(const api::MoveLeaderCall& call) {
+    if (auto allowed = check_caller(call); !allowed) return allowed;
     return parts.members.move_leader(id, call.request->targetid(), now);
   }
 
-  std::optional<Refusal> operator()(const api::MemberListCall& call) {
+  api::Reply<void> operator()(const api::MemberListCall& call) {
     return read(call, !call.request->linearizable());
   }
-  std::optional<Refusal> operator()(const api::MemberAddCall& call) {
+  api::Reply<void> operator()(const api::MemberAddCall& call) {
     if (!are_urls(call.request->peerurls())) return Refusal::member_urls_invalid;
     const Membership& members = state().membership();
     // A larger cluster refuses a voter that would cost its majority.
@@ -145,21 +138,21 @@ struct Submission {
     member.set_islearner(call.request->islearner() || votes_late);
     return change_members(call, MemberChange::ADD, std::move(member));
   }
-  std::optional<Refusal> operator()(const api::MemberRemoveCall& call) {
+  api::Reply<void> operator()(const api::MemberRemoveCall& call) {
     return change_members(call, MemberChange::REMOVE, member_of(call.request->id()));
   }
-  std::optional<Refusal> operator()(const api::MemberUpdateCall& call) {
+  api::Reply<void> operator()(const api::MemberUpdateCall& call) {
     if (!are_urls(call.request->peerurls())) return Refusal::member_urls_invalid;
     etcdserverpb::Member member = member_of(call.request->id());
     *member.mutable_peerurls() = call.request->peerurls();
     return change_members(call, MemberChange::UPDATE, std::move(member));
   }
-  std::optional<Refusal> operator()(const api::MemberPromoteCall& call) {
+  api::Reply<void> operator()(const api::MemberPromoteCall& call) {
     return change_members(call, MemberChange::PROMOTE, member_of(call.request->id()));
   }
 
-  std::optional<Refusal> operator()(const api::DowngradeCall& call) {
-    if (auto refusal = refuse(call)) return refusal;
+  api::Reply<void> operator()(const api::DowngradeCall& call) {
+    if (auto allowed = check_caller(call); !allowed) return allowed;
     if (call.request->action() != etcdserverpb::DowngradeRequest::CANCEL) {
       return is_version(call.request->version()) ? Refusal::downgrade_version_invalid
                                                  : Refusal::downgrade_version_malformed;
@@ -168,62 +161,61 @@ struct Submission {
     parts.core.fill_current_header(call.response->mutable_header());
     const std::string_view version = api::kStorageVersion;
     call.response->set_version(std::string(version.substr(0, version.rfind('.'))));
-    parts.core.answer(id, std::nullopt);
-    return std::nullopt;
+    parts.core.answer(id, {});
+    return {};
   }
 
-  std::optional<Refusal> operator()(const api::LockCall& call) {
+  api::Reply<void> operator()(const api::LockCall& call) {
     return parts.turns.enter(id, call, now);
   }
-  std::optional<Refusal> operator()(const api::CampaignCall& call) {
+  api::Reply<void> operator()(const api::CampaignCall& call) {
     return parts.turns.enter(id, call, now);
   }
-  std::optional<Refusal> operator()(const api::UnlockCall& call) {
+  api::Reply<void> operator()(const api::UnlockCall& call) {
     etcdserverpb::DeleteRangeRequest request;
     request.set_key(call.request->key());
     return pass_on<api::DeleteRangeCall>(call, std::move(request),
-                                         [](const auto&, auto&) { return std::nullopt; });
+                                         [](const auto&, auto&) { return api::Reply<void>(); });
   }
-  std::optional<Refusal> operator()(const api::ProclaimCall& call) {
+  api::Reply<void> operator()(const api::ProclaimCall& call) {
     if (!call.request->has_leader()) return Refusal::leader_not_given;
     return pass_on<api::TxnCall>(call, proclaim(*call.request),
-                                 [](const auto& answer, auto&) -> std::optional<Refusal> {
+                                 [](const auto& answer, auto&) -> api::Reply<void> {
                                    if (!answer.succeeded()) return Refusal::not_elected_leader;
-                                   return std::nullopt;
+                                   return {};
                                  });
   }
-  std::optional<Refusal> operator()(const api::ResignCall& call) {
+  api::Reply<void> operator()(const api::ResignCall& call) {
     if (!call.request->has_leader()) return Refusal::leader_not_given;
     return pass_on<api::TxnCall>(call, resign(*call.request),
-                                 [](const auto&, auto&) { return std::nullopt; });
+                                 [](const auto&, auto&) { return api::Reply<void>(); });
   }
-  std::optional<Refusal> operator()(const api::LeaderCall& call) {
-    return pass_on<api::RangeCall>(
-        call, find_leader(call.request->name()),
-        [](const auto& answer, auto& response) -> std::optional<Refusal> {
-          if (answer.kvs_size() == 0) return Refusal::no_elected_leader;
-          *response.mutable_kv() = answer.kvs(0);
-          return std::nullopt;
-        });
+  api::Reply<void> operator()(const api::LeaderCall& call) {
+    return pass_on<api::RangeCall>(call, find_leader(call.request->name()),
+                                   [](const auto& answer, auto& response) -> api::Reply<void> {
+                                     if (answer.kvs_size() == 0) return Refusal::no_elected_leader;
+                                     *response.mutable_kv() = answer.kvs(0);
+                                     return {};
+                                   });
   }
 
-  std::optional<Refusal> operator()(const api::SnapshotRightCall& call) { return read(call, true); }
+  api::Reply<void> operator()(const api::SnapshotRightCall& call) { return read(call, true); }
 
-  std::optional<Refusal> operator()(const api::AuthStatusCall& call) { return read(call, false); }
-  std::optional<Refusal> operator()(const api::AuthenticateCall& call) { return read(call, false); }
-  std::optional<Refusal> operator()(const api::UserGetCall& call) { return read(call, false); }
-  std::optional<Refusal> operator()(const api::UserListCall& call) { return read(call, false); }
-  std::optional<Refusal> operator()(const api::RoleGetCall& call) { return read(call, false); }
-  std::optional<Refusal> operator()(const api::RoleListCall& call) { return read(call, false); }
+  api::Reply<void> operator()(const api::AuthStatusCall& call) { return read(call, false); }
+  api::Reply<void> operator()(const api::AuthenticateCall& call) { return read(call, false); }
+  api::Reply<void> operator()(const api::UserGetCall& call) { return read(call, false); }
+  api::Reply<void> operator()(const api::UserListCall& call) { return read(call, false); }
+  api::Reply<void> operator()(const api::RoleGetCall& call) { return read(call, false); }
+  api::Reply<void> operator()(const api::RoleListCall& call) { return read(call, false); }
 
-  std::optional<Refusal> operator()(const api::UserAddCall& call) {
+  api::Reply<void> operator()(const api::UserAddCall& call) {
     Proposal proposal;
     proposal.mutable_user_add()->set_name(call.request->name());
     *proposal.mutable_user_add()->mutable_options() = call.request->options();
     if (call.request->options().no_password()) return propose(call, proposal);
     return hash(call, std::move(proposal));
   }
-  std::optional<Refusal> operator()(const api::UserChangePasswordCall& call) {
+  api::Reply<void> operator()(const api::UserChangePasswordCall& call) {
     Proposal proposal;
     proposal.mutable_user_change_password()->set_name(call.request->name());
     if (!call.request->password().empty()) return hash(call, std::move(proposal));
@@ -233,31 +225,31 @@ struct Submission {
     proposal.mutable_user_change_password()->set_hashedpassword(*std::move(given));
     return propose(call, proposal);
   }
-  std::optional<Refusal> operator()(const api::AuthEnableCall& call) {
+  api::Reply<void> operator()(const api::AuthEnableCall& call) {
     return propose_as(call, &Proposal::mutable_auth_enable);
   }
-  std::optional<Refusal> operator()(const api::AuthDisableCall& call) {
+  api::Reply<void> operator()(const api::AuthDisableCall& call) {
     return propose_as(call, &Proposal::mutable_auth_disable);
   }
-  std::optional<Refusal> operator()(const api::UserDeleteCall& call) {
+  api::Reply<void> operator()(const api::UserDeleteCall& call) {
     return propose_as(call, &Proposal::mutable_user_delete);
   }
-  std::optional<Refusal> operator()(const api::UserGrantRoleCall& call) {
+  api::Reply<void> operator()(const api::UserGrantRoleCall& call) {
     return propose_as(call, &Proposal::mutable_user_grant_role);
   }
-  std::optional<Refusal> operator()(const api::UserRevokeRoleCall& call) {
+  api::Reply<void> operator()(const api::UserRevokeRoleCall& call) {
     return propose_as(call, &Proposal::mutable_user_revoke_role);
   }
-  std::optional<Refusal> operator()(const api::RoleAddCall& call) {
+  api::Reply<void> operator()(const api::RoleAddCall& call) {
     return propose_as(call, &Proposal::mutable_role_add);
   }
-  std::optional<Refusal> operator()(const api::RoleDeleteCall& call) {
+  api::Reply<void> operator()(const api::RoleDeleteCall& call) {
     return propose_as(call, &Proposal::mutable_role_delete);
   }
-  std::optional<Refusal> operator()(const api::RoleGrantPermissionCall& call) {
+  api::Reply<void> operator()(const api::RoleGrantPermissionCall& call) {
     return propose_as(call, &Proposal::mutable_role_grant_permission);
   }
-  std::optional<Refusal> operator()(const api::RoleRevokePermissionCall& call) {
+  api::Reply<void> operator()(const api::RoleRevokePermissionCall& call) {
     return propose_as(call, &Proposal::mutable_role_revoke_permission);
   }
 
@@ -265,7 +257,7 @@ struct Submission {
   const Options& options() const { return parts.core.options; }
   const StateMachine& state() const { return parts.core.state; }
 
-  std::optional<Refusal> read(const api::AnyCall& call, bool serializable) {
+  api::Reply<void> read(const api::AnyCall& call, bool serializable) {
     const Core& core = parts.core;
     if (serializable && (!core.has_data() || core.raft.is_halted())) {
       // The operator has to hear why this member does not serve, and may save a halted one's data.
@@ -280,50 +272,46 @@ struct Submission {
     } else {
       parts.reads.read_linearizable(id, call, now);
     }
-    return std::nullopt;
+    return {};
   }
   // Checks the client's rights to a call that this member carries out without a log entry.
-  std::optional<Refusal> refuse(const api::AnyCall& call) {
+  api::Reply<void> check_caller(const api::AnyCall& call) {
     if (!parts.core.has_data()) return Refusal::no_leader;
-    if (!state().accounts().enabled()) return std::nullopt;
-    return parts.callers.refusal_of(call, now);
+    if (!state().accounts().enabled()) return {};
+    return parts.callers.check(call, now);
   }
   // Records the user in the proposal, so that the state machine can check rights when it applies
   // it.
-  std::optional<Refusal> name_caller(const api::Credentials* credentials, Proposal& proposal) {
+  api::Reply<void> name_caller(const api::Credentials* credentials, Proposal& proposal) {
     const api::Reply<auth::Caller> caller = parts.callers.identify(credentials, now);
     if (!caller) return caller.error();
     proposal.mutable_caller()->set_user(caller->user);
     proposal.mutable_caller()->set_revision(caller->revision);
-    return std::nullopt;
+    return {};
   }
-  std::optional<Refusal> propose(const auto& call, Proposal& proposal) {
+  api::Reply<void> propose(const auto& call, Proposal& proposal) {
     if (is_own_call(id) && call.credentials != nullptr && call.credentials->is_member) {
       proposal.set_by_member(true);
     } else if (state().accounts().enabled()) {
-      if (auto refusal = name_caller(call.credentials, proposal)) return refusal;
+      if (auto named = name_caller(call.credentials, proposal); !named) return named;
     }
     return parts.proposals.propose(id, call.response, proposal, now, deadline);
   }
   // Makes another call in place of this one. `convert` fills this call's response (the header is
   // already set) from the other's, or returns a refusal.
   template <class Step, class ApiCall, class Convert>
-  std::optional<Refusal> pass_on(const ApiCall& call, typename Step::Request request,
-                                 Convert convert) {
-    const auto then = [&core = parts.core, id = id, call, convert](std::optional<Refusal> refusal,
+  api::Reply<void> pass_on(const ApiCall& call, typename Step::Request request, Convert convert) {
+    const auto then = [&core = parts.core, id = id, call, convert](api::Reply<void> reply,
                                                                    const auto& answer, Instant) {
-      if (!refusal) {
-        *call.response->mutable_header() = answer.header();
-        refusal = convert(answer, *call.response);
-      }
-      core.answer(id, refusal);
+      if (!reply) return core.answer(id, reply);
+      *call.response->mutable_header() = answer.header();
+      core.answer(id, convert(answer, *call.response));
     };
     parts.own_calls.make<Step>(OwnCalls::client_of(call), std::move(request), now, then);
-    return std::nullopt;
+    return {};
   }
   template <class Call>
-  std::optional<Refusal> propose_as(const Call& call,
-                                    typename Call::Request* (Proposal::*request)()) {
+  api::Reply<void> propose_as(const Call& call, typename Call::Request* (Proposal::*request)()) {
     Proposal proposal;
     *(proposal.*request)() = *call.request;
     // Unknown fields mean nothing to the accounts, so they stay out of the log.
@@ -333,26 +321,26 @@ struct Submission {
   // For the frequent writes: the proposal borrows the request while it is encoded, which leaves
   // the request unchanged.
   template <class Request>
-  std::optional<Refusal> propose_uncopied(const auto& call, void (Proposal::*lend)(Request*),
-                                          Request* (Proposal::*take_back)()) {
+  api::Reply<void> propose_uncopied(const auto& call, void (Proposal::*lend)(Request*),
+                                    Request* (Proposal::*take_back)()) {
     Proposal proposal;
     (proposal.*lend)(const_cast<Request*>(call.request));
-    const std::optional<Refusal> refusal = propose(call, proposal);
+    const api::Reply<void> proposed = propose(call, proposal);
     (proposal.*take_back)();
-    return refusal;
+    return proposed;
   }
   // Checks the client's rights before this member spends time on the hash.
-  std::optional<Refusal> hash(const auto& call, Proposal proposal) {
+  api::Reply<void> hash(const auto& call, Proposal proposal) {
     if (state().accounts().enabled()) {
-      if (auto refusal = refuse(call)) return refusal;
-      if (auto refusal = name_caller(call.credentials, proposal)) return refusal;
+      if (auto allowed = check_caller(call); !allowed) return allowed;
+      if (auto named = name_caller(call.credentials, proposal); !named) return named;
     }
     return parts.passwords.hash(id, call.response, call.request->password(), std::move(proposal),
                                 now);
   }
-  std::optional<Refusal> change_members(const auto& call, MemberChange::Kind kind,
-                                        etcdserverpb::Member member) {
-    if (auto refusal = refuse(call)) return refusal;
+  api::Reply<void> change_members(const auto& call, MemberChange::Kind kind,
+                                  etcdserverpb::Member member) {
+    if (auto allowed = check_caller(call); !allowed) return allowed;
     Proposal proposal;
     proposal.mutable_member_change()->set_kind(kind);
     *proposal.mutable_member_change()->mutable_member() = std::move(member);
@@ -363,8 +351,8 @@ struct Submission {
 }  // namespace
 
 void Submissions::submit(RequestId id, const api::AnyCall& call, std::size_t waiting, Instant now) {
-  if (auto refusal = refuse_for_role(call)) return parts_.core.answer(id, refusal);
-  if (auto refusal = refuse_for_load(call, waiting)) return parts_.core.answer(id, refusal);
+  if (auto allowed = check_role(call); !allowed) return parts_.core.answer(id, allowed);
+  if (auto allowed = check_load(call, waiting); !allowed) return parts_.core.answer(id, allowed);
   if (!parts_.quota.has_room_for(added_bytes(call))) return parts_.quota.refuse(id, now);
   const api::Credentials* credentials = Callers::shown_by(call);
   if (parts_.core.state.accounts().enabled() && parts_.callers.is_ahead(credentials)) {
@@ -385,15 +373,14 @@ void Submissions::submit(RequestId id, const api::AnyCall& call, std::size_t wai
 
 void Submissions::carry_out(RequestId id, const api::AnyCall& call, Instant now,
                             std::optional<Instant> deadline) {
-  if (auto refusal = std::visit(Submission{parts_, id, now, deadline}, call)) {
-    const bool is_own_quota =
-        refusal == Refusal::no_space && !parts_.core.state.alarms().any(etcdserverpb::NOSPACE);
-    if (is_own_quota) return parts_.quota.refuse(id, now);  // by what the write copies
-    parts_.core.answer(id, refusal);
+  const api::Reply<void> begun = std::visit(Submission{parts_, id, now, deadline}, call);
+  if (begun == Refusal::no_space && !parts_.core.state.alarms().any(etcdserverpb::NOSPACE)) {
+    return parts_.quota.refuse(id, now);  // what the write copies exceeds this member's quota
   }
+  if (!begun) parts_.core.answer(id, begun);
 }
 
-std::optional<Refusal> Submissions::refuse_for_role(const api::AnyCall& call) const {
+api::Reply<void> Submissions::check_role(const api::AnyCall& call) const {
   // Nothing was proposed, so clients of a cluster may ask another member.
   if (parts_.core.draining) return parts_.core.is_grouped() ? Refusal::no_leader : Refusal::stopped;
   if (parts_.corruption.holds_back()) return Refusal::no_leader;
@@ -405,24 +392,22 @@ std::optional<Refusal> Submissions::refuse_for_role(const api::AnyCall& call) co
     const bool is_futile =
         parts_.core.stall.is_behind &&
         (api::writes(call) || std::holds_alternative<api::LeaseKeepAliveCall>(call));
-    return is_futile ? std::optional(Refusal::no_leader) : std::nullopt;
+    return is_futile ? Refusal::no_leader : api::Reply<void>();
   }
   // A member that has just joined has no state yet to answer from, even once raft lists it.
   if (!config.is_learner(parts_.core.options.self.id)) return Refusal::no_leader;
-  return api::learner_answers(call) ? std::nullopt
-                                    : std::optional(Refusal::not_supported_for_learner);
+  return api::learner_answers(call) ? api::Reply<void>() : Refusal::not_supported_for_learner;
 }
 
-std::optional<Refusal> Submissions::refuse_for_load(const api::AnyCall& call,
-                                                    std::size_t waiting) const {
+api::Reply<void> Submissions::check_load(const api::AnyCall& call, std::size_t waiting) const {
   if (waiting >= parts_.core.options.max_waiting_calls) return Refusal::too_many_requests;
-  if (!api::writes(call)) return std::nullopt;
+  if (!api::writes(call)) return {};
   // A write that waits for a leader, or for its answer, is in memory twice: as the call and as the
   // proposal.
   if (parts_.proposals.bytes() >= 4 * parts_.core.options.max_uncommitted_bytes) {
     return Refusal::too_many_requests;
   }
-  return parts_.proposals.refuse_for_growth();
+  return parts_.proposals.check_growth();
 }
 
 }  // namespace conclave::replica

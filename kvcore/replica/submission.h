@@ -37,8 +37,8 @@ class Submissions {
                  std::optional<Instant> deadline);
 
  private:
-  std::optional<api::Refusal> refuse_for_role(const api::AnyCall& call) const;
-  std::optional<api::Refusal> refuse_for_load(const api::AnyCall& call, std::size_t waiting) const;
+  api::Reply<void> check_role(const api::AnyCall& call) const;
+  api::Reply<void> check_load(const api::AnyCall& call, std::size_t waiting) const;
 
   const Parts parts_;
 };

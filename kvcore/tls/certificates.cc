@@ -55,9 +55,10 @@ std::shared_ptr<const Pem> Certificates::last() const {
   return pem_;
 }
 
-std::string Certificates::refusal() const {
+Result<void> Certificates::last_reload() const {
   const std::lock_guard guard(mutex_);
-  return read_error_.empty() ? held_back_ : read_error_;
+  const std::string& reason = read_error_.empty() ? held_back_ : read_error_;
+  return reason.empty() ? Result<void>() : Error{Errc::refused, reason};
 }
 
 void Certificates::take_latest(std::time_t now) {

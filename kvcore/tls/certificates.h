@@ -35,8 +35,8 @@ class Certificates {
   std::shared_ptr<const Pem> current(std::time_t now = std::time(nullptr));
   // What current() has returned last. Does not look at the files.
   std::shared_ptr<const Pem> last() const;
-  // Why the last call of current() did not return what the files hold; "" if it did.
-  std::string refusal() const;
+  // Fails with Errc::refused if the last call of current() did not return what the files hold.
+  Result<void> last_reload() const;
 
   const Files& files() const { return files_; }
   // Those that callers have shown in return. Whoever sets Files::shared has to look at them.

@@ -112,11 +112,11 @@ std::string ClientRules::explain_absence() const {
   return std::string("no certificate, but --") + flags_.trusted_ca + " requires one";
 }
 
-std::string ClientRules::fault_of(const std::string& shown) const {
+Result<void> ClientRules::check(const std::string& shown) const {
   const Chain chain = certificates_in(shown);
-  if (chain.empty()) return explain_absence();
+  if (chain.empty()) return Error{Errc::refused, explain_absence()};
   const int fault = fault_by_rules(chain);
-  return fault == X509_V_OK ? "" : explain(chain, fault);
+  return fault == X509_V_OK ? Result<void>() : Error{Errc::refused, explain(chain, fault)};
 }
 
 }  // namespace conclave::tls

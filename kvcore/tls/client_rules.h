@@ -28,9 +28,8 @@ class ClientRules {
 
   // The whole decision about the certificates that the other end has shown, its own one first.
   ChainVerdict judge(const Chain& shown, Purpose purpose, std::time_t now) const;
-  // Applies only the further rules, to certificates in PEM form. Returns what explain() does, or ""
-  // if they are accepted.
-  std::string fault_of(const std::string& shown) const;
+  // Applies only the further rules, to PEM certificates. The error has the text of explain().
+  Result<void> check(const std::string& shown) const;
   // Says which certificate was shown and which flag refuses it, for a fault that judge() has
   // returned: `a certificate for "bob", which --client-crl-file lists as revoked`.
   std::string explain(const Chain& shown, int fault) const;

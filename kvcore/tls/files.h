@@ -53,7 +53,7 @@ struct Files {
   // If set, the certificates that it lists are refused too, and their open connections are cut.
   std::shared_ptr<RevocationGate> revocations{};
   // The handshake applies the extra rules and `revocations` only to the certificates of CAs. The
-  // server must then ask ClientRules::fault_of() at each call, and can tell the caller more.
+  // server must then ask ClientRules::check() at each call, and can tell the caller more.
   bool refuses_in_calls = false;
 
   // The files for outgoing connections.

@@ -79,25 +79,28 @@ class MemberVerifier final : public grpc_tls::ExternalCertificateVerifier {
 
   bool Verify(grpc_tls::TlsCustomVerificationCheckRequest* request,
               std::function<void(grpc::Status)>, grpc::Status* status) override {
-    const std::string fault = rules_ ? fault_of(*request) : rules_.error().message;
-    if (!fault.empty()) {
-      *status = {grpc::StatusCode::UNAUTHENTICATED, "certificate verify failed: " + fault};
+    if (const Result<void> valid = check(*request); !valid) {
+      *status = {grpc::StatusCode::UNAUTHENTICATED,
+                 "certificate verify failed: " + valid.error().message};
     }
     return true;  // decided
   }
   void Cancel(grpc_tls::TlsCustomVerificationCheckRequest*) override {}
 
  private:
-  std::string fault_of(const grpc_tls::TlsCustomVerificationCheckRequest& request) const {
+  Result<void> check(const grpc_tls::TlsCustomVerificationCheckRequest& request) const {
+    if (!rules_) return rules_.error();
     const auto text = [](grpc::string_ref ref) { return std::string(ref.begin(), ref.end()); };
     const tls::Chain shown =
         tls::certificates_in(text(request.peer_cert()) + text(request.peer_cert_full_chain()));
     const int fault = rules_->judge(shown, tls::Purpose::server, std::time(nullptr)).fault;
-    if (fault != X509_V_OK) return "the member showed " + rules_->explain(shown, fault);
+    if (fault != X509_V_OK) {
+      return Error{Errc::refused, "the member showed " + rules_->explain(shown, fault)};
+    }
     const std::string target = text(request.target_name());
-    if (is_for_target(*shown.front(), target)) return "";
-    return "the member showed " + tls::describe_certificate(*shown.front()) +
-           ", which is not valid for the host of its peer URL, " + target;
+    if (is_for_target(*shown.front(), target)) return {};
+    return Error{Errc::refused, "the member showed " + tls::describe_certificate(*shown.front()) +
+                                    ", which is not valid for the host of its peer URL, " + target};
   }
 
   const Result<tls::ClientRules> rules_;

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "conclave/base/level.h"
+#include "conclave/base/result.h"
 #include "conclave/transport/snapshots/snapshot_stream.h"
 
 namespace conclave::transport {
@@ -39,6 +40,7 @@ struct LinkRefusal {
 
   friend bool operator==(const LinkRefusal&, const LinkRefusal&) = default;
 };
+using LinkCheck = Result<void, LinkRefusal>;
 
 // The events that Links reports to its owner.
 //
@@ -88,14 +90,12 @@ class Events {
   // A peer that had refused accepts links again.
   virtual void accepted(MemberId peer) = 0;
 
-  // Decides whether to accept a link or snapshot from `from` to `to`: returns nothing, or the
-  // refusal, which the other side reports by refused(). The transport has already checked that
-  // `from` is of this cluster and that `to` is this member.
-  virtual std::optional<LinkRefusal> refuse(const Identity& from, MemberId to) = 0;
-  // The same for a link that refuse() has accepted, by the level that the peer shows.
-  virtual std::optional<LinkRefusal> refuse_level(MemberId /*peer*/, Level /*level*/) {
-    return std::nullopt;
-  }
+  // Decides whether to accept a link or snapshot from `from` to `to`. The other side reports a
+  // refusal by refused(). The transport has already checked that `from` is of this cluster and
+  // that `to` is this member.
+  virtual LinkCheck check_peer(const Identity& from, MemberId to) = 0;
+  // The same for a link that check_peer() has accepted, by the level that the peer shows.
+  virtual LinkCheck check_level(MemberId /*peer*/, Level /*level*/) { return {}; }
 
   // Returns the sink for a snapshot that `from` sends, or nullptr if none is wanted now.
   virtual std::unique_ptr<SnapshotSink> snapshot_begins(const Identity& from) = 0;

@@ -92,7 +92,7 @@ Greeting read_greeting(const Metadata& server_metadata) {
           number_in(server_metadata, kRun).value_or(0)};
 }
 
-std::optional<LinkRefusal> refusal_of(const Hello& hello, const Identity& self) {
+LinkCheck check_hello(const Hello& hello, const Identity& self) {
   if (self.member == 0) return LinkRefusal{"this member has no data yet, and waits to start"};
   if (hello.from.cluster_id != self.cluster_id) {
     return LinkRefusal{formatted("this member is of the cluster {}, not of {}",
@@ -101,7 +101,7 @@ std::optional<LinkRefusal> refusal_of(const Hello& hello, const Identity& self) 
   if (hello.to != self.member) {
     return LinkRefusal{formatted("this is the member {}, not {}", hex(self.member), hex(hello.to))};
   }
-  return std::nullopt;
+  return {};
 }
 
 grpc::Status refusal_status(const LinkRefusal& refusal) {

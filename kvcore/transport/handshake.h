@@ -39,9 +39,9 @@ void write_greeting(const Greeting& greeting, grpc::ServerContext& context);
 // Call it after the first message has arrived.
 Greeting read_greeting(const std::multimap<grpc::string_ref, grpc::string_ref>& server_metadata);
 
-// Returns a refusal if the hello comes from another cluster or is addressed to another member, or
+// Fails if the hello comes from another cluster or is addressed to another member, or
 // if this member has no id yet.
-std::optional<LinkRefusal> refusal_of(const Hello& hello, const Identity& self);
+LinkCheck check_hello(const Hello& hello, const Identity& self);
 
 // Convert a refusal to a gRPC status and back. Any other status converts to nullopt.
 grpc::Status refusal_status(const LinkRefusal& refusal);

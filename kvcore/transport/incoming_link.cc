@@ -19,56 +19,56 @@ bool has_tls(const grpc::ServerContext& context) {
   return !types.empty() && types.front() != "insecure";
 }
 
-std::string fault_of_certificate(const grpc::ServerContext& context, const tls::Files& files) {
+Result<void> apply_rules(const grpc::ServerContext& context, const tls::Files& files) {
   const std::string shown = peer_certificate(context.auth_context());
   // The handshake may be older than the revocation.
   if (const auto facts = files.revocations ? tls::facts_in(shown) : std::nullopt) {
     const std::string entry = files.revocations->list()->covering(*facts);
-    if (!entry.empty()) return "a certificate that is revoked by " + entry;
+    if (!entry.empty()) return Error{Errc::refused, "a certificate that is revoked by " + entry};
   }
   if (files.revoked.empty() && files.allowed_names.empty() && files.allowed_hosts.empty()) {
-    return "";
+    return {};
   }
   const Result<tls::Pem> pem = tls::read_pem(files);
-  if (!pem) return pem.error().message;
+  if (!pem) return pem.error();
   const Result<tls::ClientRules> rules = tls::ClientRules::make(files, *pem);
-  if (!rules) return rules.error().message;
-  return rules->fault_of(shown);
+  if (!rules) return rules.error();
+  return rules->check(shown);
 }
 
 }  // namespace
 
-std::string fault_of_caller(const grpc::ServerContext& context, Reception& reception) {
+Result<void> check_certificate(const grpc::ServerContext& context, Reception& reception) {
   const tls::Files& files = reception.options.tls;
-  std::string fault = fault_of_certificate(context, files);
+  Result<void> valid = apply_rules(context, files);
   const auto now = std::chrono::steady_clock::now();
-  if (!fault.empty() && files.on_refused && now >= reception.next_refusal_report) {
+  if (!valid && files.on_refused && now >= reception.next_refusal_report) {
     reception.next_refusal_report = now + std::chrono::seconds(10);
-    files.on_refused("the certificate of a caller was refused: " + context.peer() + ": " + fault);
+    files.on_refused("the certificate of a caller was refused: " + context.peer() + ": " +
+                     valid.error().message);
   }
-  return fault;
+  return valid;
 }
 
-std::optional<grpc::Status> check_caller(const grpc::ServerContext& context, Reception& reception,
-                                         Hello& hello) {
+Result<void, grpc::Status> check_caller(const grpc::ServerContext& context, Reception& reception,
+                                        Hello& hello) {
   const std::optional<Hello> said = read_hello(context.client_metadata());
-  std::optional<LinkRefusal> refusal;
+  LinkCheck welcome;
   if (said) {
     hello = *said;
-    refusal = refusal_of(hello, reception.options.self);
-    if (!refusal) refusal = reception.events.refuse(hello.from, hello.to);
+    welcome = check_hello(hello, reception.options.self);
+    if (welcome) welcome = reception.events.check_peer(hello.from, hello.to);
   }
-  const std::string fault = fault_of_caller(context, reception);
+  const Result<void> valid = check_certificate(context, reception);
   // A member that was given up learns so whatever its certificate is, and learns nothing else.
-  if (refusal && refusal->witness != 0) return refusal_status(*refusal);
-  if (!fault.empty()) {
-    return refusal_status({"the certificate that was shown is refused: " + fault});
+  if (!welcome && welcome.error().witness != 0) return refusal_status(welcome.error());
+  if (!valid) {
+    return refusal_status({"the certificate that was shown is refused: " + valid.error().message});
   }
   if (!said) {
     return grpc::Status(grpc::StatusCode::INVALID_ARGUMENT, "the caller does not say who it is");
   }
-  if (refusal) return refusal_status(*refusal);
-  return std::nullopt;
+  return welcome.transform_error(refusal_status);
 }
 
 void IncomingLink::await(Reception& reception) {
@@ -84,16 +84,12 @@ void IncomingLink::on_called(bool ok) {
   if (!ok) return;
   await(reception_);
   caller_ = context_.peer();
-  std::optional<grpc::Status> refusal = check_caller(context_, reception_, hello_);
-  if (!refusal) {
-    auto why = reception_.events.refuse_level(hello_.from.member, hello_.level);
-    if (!why) why = reception_.refuse_copy(*this);
-    if (why) refusal = refusal_status(*why);
-  }
-  if (refusal) {
-    stream_.Finish(*refusal, finished_.begin(shared_from_this()));
-    return;
-  }
+  const auto accepted = check_caller(context_, reception_, hello_).and_then([this] {
+    LinkCheck welcome = reception_.events.check_level(hello_.from.member, hello_.level);
+    if (welcome) welcome = reception_.check_copy(*this);
+    return welcome.transform_error(refusal_status);
+  });
+  if (!accepted) return stream_.Finish(accepted.error(), finished_.begin(shared_from_this()));
   pass_ = admit_peer(context_.auth_context(), reception_.options.tls, [this] { cancel(); });
   writer_.emplace(reception_.options.waiting_bytes_max(hello_.lane.value_or(Lane::control)),
                   [this](LinkWriter::Batch batch) { write(std::move(batch)); });

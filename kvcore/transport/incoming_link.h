@@ -18,14 +18,12 @@
 namespace conclave::transport {
 
 // Checks the peer's certificate against the operator's rules, which apply in addition to the CA's
-// signature. Returns the reason for refusing the peer, or an empty string. Reports a
-// refusal to the log, once in ten seconds at most.
-std::string fault_of_caller(const grpc::ServerContext& context, Reception& reception);
+// signature. Reports a refusal to the log, once in ten seconds at most.
+Result<void> check_certificate(const grpc::ServerContext& context, Reception& reception);
 
-// Checks whether to accept the caller: returns nothing, or the status that ends its call. Fills
-// `hello`.
-std::optional<grpc::Status> check_caller(const grpc::ServerContext& context, Reception& reception,
-                                         Hello& hello);
+// Checks whether to accept the caller, and fills `hello`. The error is the status for the caller.
+Result<void, grpc::Status> check_caller(const grpc::ServerContext& context, Reception& reception,
+                                        Hello& hello);
 
 // A lane that a peer has dialled. gRPC's operations own it. Used on the loop's thread, except for
 // write() and deliver().

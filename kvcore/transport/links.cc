@@ -123,9 +123,9 @@ Result<void> Links::Parts::listen() {
       Context{options, channels, events, *loop, *hub, disk, prober, *offers});
   reception->link_opened = [this](IncomingLink& link) { link_opened(link); };
   reception->link_broken = [this](const IncomingLink& link) { link_broken(link); };
-  reception->refuse_copy = [this](const IncomingLink& link) {
+  reception->check_copy = [this](const IncomingLink& link) {
     const std::shared_ptr<PeerLinks> peer = find(link.hello().from.member);
-    return peer != nullptr ? peer->refuse_copy(link) : std::nullopt;
+    return peer != nullptr ? peer->check_copy(link) : LinkCheck();
   };
   reception->traffic_with = [this](MemberId id) {
     const std::shared_ptr<PeerLinks> peer = find(id);

@@ -121,7 +121,7 @@ void PeerLinks::add(OpenLink link, Level level) {
   }
   // A copy may have called first.
   for (const OpenLink& each : open_) {
-    if (each.incoming != nullptr && refuse_copy(*each.incoming)) each.incoming->cancel();
+    if (each.incoming != nullptr && !check_copy(*each.incoming)) each.incoming->cancel();
   }
   presence_.link_opened();
   if (!closed_) shared_.events.greeted(id_, level);
@@ -151,7 +151,7 @@ void PeerLinks::remove(const LinkWriter& writer) {
   act_on(presence_.link_closed());
 }
 
-std::optional<LinkRefusal> PeerLinks::refuse_copy(const IncomingLink& link) {
+LinkCheck PeerLinks::check_copy(const IncomingLink& link) {
   using enum Copies::Verdict;
   const LinkEnd caller = end_of(link);
   std::vector<LinkEnd> ends;
@@ -159,7 +159,7 @@ std::optional<LinkRefusal> PeerLinks::refuse_copy(const IncomingLink& link) {
     if (each.incarnation == link.hello().from.incarnation) ends.push_back(each.end);
   }
   const Copies::Verdict verdict = copies_.judge(caller, ends, echo_clock());
-  if (verdict == member) return std::nullopt;
+  if (verdict == member) return {};
   const OpenLink& dialled = *std::ranges::find(open_, nullptr, &OpenLink::incoming);
   const Url url = url_.value_or(Url());
   LinkRefusal refusal{"member " + hex(id_) + " answers at " + url.text() + " (" + dialled.end.host +
@@ -215,7 +215,7 @@ void PeerLinks::close_refused() {
   for (const OpenLink& link : open_) {
     if (link.incoming == nullptr) continue;
     const Hello& hello = link.incoming->hello();
-    if (shared_.events.refuse(hello.from, hello.to)) link.incoming->cancel();
+    if (!shared_.events.check_peer(hello.from, hello.to)) link.incoming->cancel();
   }
 }
 

@@ -46,7 +46,7 @@ class PeerLinks final : public OutgoingLane::Owner, public std::enable_shared_fr
   void close();
 
   // Refuses a caller that is not the process which answers at the peer's address.
-  std::optional<LinkRefusal> refuse_copy(const IncomingLink& link);
+  LinkCheck check_copy(const IncomingLink& link);
   void incoming_opened(IncomingLink& link);
   void incoming_broken(const IncomingLink& link);
   // Closes incoming links that the owner does not accept any more.

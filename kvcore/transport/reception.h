@@ -15,7 +15,7 @@ class IncomingLink;
 struct Reception : Context {
   explicit Reception(const Context& context) : Context(context) {}
 
-  std::function<std::optional<LinkRefusal>(const IncomingLink&)> refuse_copy;
+  std::function<LinkCheck(const IncomingLink&)> check_copy;
   std::function<void(IncomingLink&)> link_opened;
   std::function<void(const IncomingLink&)> link_broken;
   std::function<std::shared_ptr<PeerTraffic>(MemberId)> traffic_with;  // null for a stranger

@@ -37,8 +37,8 @@ class RawCall final : public std::enable_shared_from_this<RawCall> {
 
   void describe() {
     request_.Clear();
-    const std::string fault = fault_of_caller(context_, reception_);
-    if (!fault.empty()) return fail({grpc::StatusCode::PERMISSION_DENIED, fault});
+    const Result<void> valid = check_certificate(context_, reception_);
+    if (!valid) return fail({grpc::StatusCode::PERMISSION_DENIED, valid.error().message});
     Description description;
     description.set_text(reception_.events.description());
     answer(description);
@@ -46,7 +46,8 @@ class RawCall final : public std::enable_shared_from_this<RawCall> {
 
   void fetch_snapshot() {
     Hello hello;
-    if (const auto refusal = check_caller(context_, reception_, hello)) return fail(*refusal);
+    const auto accepted = check_caller(context_, reception_, hello);
+    if (!accepted) return fail(accepted.error());
     SnapshotRequest request;
     if (!grpc::SerializationTraits<SnapshotRequest>::Deserialize(&request_, &request).ok()) {
       return fail({grpc::StatusCode::INVALID_ARGUMENT, "the request cannot be decoded"});

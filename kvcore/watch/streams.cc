@@ -84,9 +84,9 @@ void Streams::go_on_closing() {
 }
 
 // The order of the checks is etcd's.
-std::string_view Streams::refusal_of(const Stream& stream, std::int64_t watch_id,
-                                     const WatchCreateRequest& request,
-                                     const mvcc::WatchSpec& spec) const {
+Result<void, std::string_view> Streams::check_creation(const Stream& stream, std::int64_t watch_id,
+                                                       const WatchCreateRequest& request,
+                                                       const mvcc::WatchSpec& spec) const {
   if (request.start_revision() < 0) return api::text_of(api::Refusal::compacted).text;
   if (mvcc::empty_range(spec.key, spec.range_end)) return api::kWatchEmptyRange;
   if (watch_id != 0 && stream.watchers.contains(watch_id)) return api::kWatchDuplicateId;
@@ -128,8 +128,8 @@ void Streams::create(StreamId stream_id, WatchCreateRequest request, Reader read
   if (!reader.user.empty()) stream.reader = std::make_unique<const Reader>(std::move(reader));
   std::int64_t watch_id = request.watch_id();
   mvcc::WatchSpec spec = spec_of(request);
-  if (const auto reason = refusal_of(stream, watch_id, request, spec); !reason.empty()) {
-    return answer_refused(stream, reason);
+  if (const auto allowed = check_creation(stream, watch_id, request, spec); !allowed) {
+    return answer_refused(stream, allowed.error());
   }
   WatchResponse created;
   created.set_created(true);

@@ -168,9 +168,9 @@ class Streams {
   void activate(StreamId id, Stream& stream);
   Stream* take_request(StreamId id);
   void end_watcher(Stream& stream, std::int64_t watch_id, std::string reason);
-  std::string_view refusal_of(const Stream& stream, std::int64_t watch_id,
-                              const etcdserverpb::WatchCreateRequest& request,
-                              const mvcc::WatchSpec& spec) const;
+  Result<void, std::string_view> check_creation(const Stream& stream, std::int64_t watch_id,
+                                                const etcdserverpb::WatchCreateRequest& request,
+                                                const mvcc::WatchSpec& spec) const;
   void answer(Stream& stream, std::int64_t watch_id, etcdserverpb::WatchResponse response);
   void answer_refused(Stream& stream, std::string_view reason);
   void remove(Stream& stream, std::int64_t watch_id);

@@ -15,6 +15,7 @@
 #include "conclave/front/request_handler.h"
 
 #include "tests/support/message_text.h"
+#include "tests/support/refusals.h"
 
 namespace conclave::test {
 
@@ -107,7 +108,7 @@ class PretendHandler : public front::RequestHandler {
       done = std::move(*chosen);
       held_.erase(chosen);
     }
-    done(refusal);
+    done(reply_with(refusal));
   }
   // The last request of the type with this name, as text.
   std::string last(const std::string& type) {
@@ -245,7 +246,7 @@ class PretendHandler : public front::RequestHandler {
       if (holding_) held_.push_back(std::exchange(done, nullptr));
     }
     changed_.notify_all();
-    if (done) done(refusal);
+    if (done) done(reply_with(refusal));
   }
 
   std::mutex mutex_;

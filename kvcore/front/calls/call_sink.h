@@ -34,7 +34,7 @@ class CallSink final : public WatchSink, public std::enable_shared_from_this<Cal
   }
   void close(api::Refusal reason) override {
     hand_on([self = this->shared_from_this(), reason] {
-      if (self->call_ != nullptr) self->call_->end(status_of(reason));
+      if (self->call_ != nullptr) self->call_->end(reason);
     });
   }
   const api::Credentials* credentials() const override { return credentials_.get(); }

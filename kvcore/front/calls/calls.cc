@@ -19,14 +19,14 @@ std::unique_ptr<const api::Credentials> Calls::credentials_of(const Fields& head
       api::Credentials{std::string(token), certificate_name});
 }
 
-std::optional<api::Refusal> Calls::enter(OpenCall& call) {
+api::Reply<void> Calls::enter(OpenCall& call) {
   const bool is_endless = call.terms().is_endless;
   ++received_;
   // no_leader tells clients that nothing was done, so that they may try another member.
   if (is_ending_) return is_endless ? api::Refusal::stopped : api::Refusal::no_leader;
   if (call.terms().wants_leader && !handler.has_leader()) return api::Refusal::no_leader;
   open_.push_back(call);
-  return std::nullopt;
+  return {};
 }
 
 void Calls::end_all() {

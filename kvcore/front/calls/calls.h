@@ -92,9 +92,8 @@ class Calls {
   // The token and certificate name of the client that is opening a call; null if it has neither.
   std::unique_ptr<const api::Credentials> credentials_of(const Fields& head) const;
 
-  // Adds a new call, which removes itself when it ends. If the call must be refused, returns the
-  // reason and does not add it: nothing was done.
-  std::optional<api::Refusal> enter(OpenCall& call);
+  // Adds a new call, which removes itself when it ends. A refused call is not added.
+  api::Reply<void> enter(OpenCall& call);
 
   // Refuses new calls from now on, and ends all streams.
   void end_all();

@@ -22,7 +22,7 @@ class HealthCall final : public GrpcCall {
 
   void give_up(api::Refusal reason) override {
     if (method_ == Method::watch) tell(Response::NOT_SERVING);
-    end(status_of(reason));
+    end(reason);
   }
 
  private:
@@ -33,12 +33,10 @@ class HealthCall final : public GrpcCall {
   void on_message(std::string_view message) override {
     if (std::exchange(is_asked_, true)) return;
     grpc::health::v1::HealthCheckRequest request;
-    if (const auto refusal = read_request(message, request)) return end(*refusal);
+    if (auto read = read_request(message, request); !read) return end(read);
     // As in etcd, a learner refuses the check. Clients that choose a member by its health then
     // choose another one.
-    if (calls().handler.is_learner()) {
-      return end(status_of(api::Refusal::not_supported_for_learner));
-    }
+    if (calls().handler.is_learner()) return end(api::Refusal::not_supported_for_learner);
     const bool is_known = request.service().empty();
     if (method_ == Method::watch) {
       return tell(is_known ? Response::SERVING : Response::SERVICE_UNKNOWN);

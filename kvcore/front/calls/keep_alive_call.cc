@@ -23,8 +23,8 @@ class KeepAliveCall final : public GrpcCall {
 
   // A stopping server still responds to the renewals in flight, since no other member will.
   void give_up(api::Refusal reason) override {
-    if (reason != api::Refusal::stopped) return end(status_of(reason));
-    end_after_replies(status_of(reason));
+    if (reason != api::Refusal::stopped) return end(reason);
+    end_after_replies(reason);
   }
 
  private:
@@ -48,7 +48,7 @@ class KeepAliveCall final : public GrpcCall {
   void on_message(std::string_view message) override {
     if (last_) return;
     etcdserverpb::LeaseKeepAliveRequest request;
-    if (const auto refusal = read_request(message, request)) return end_after_replies(*refusal);
+    if (auto read = read_request(message, request); !read) return end_after_replies(read);
     if (client().share.retains_too_much()) return end_after_replies(too_much_retained());
     const Clock::duration max_delay = max_delay_for(request.id());
     Renewal& renewal = in_flight_.emplace_back();
@@ -92,7 +92,7 @@ class KeepAliveCall final : public GrpcCall {
     while (!is_ended() && !in_flight_.empty() && in_flight_.front().is_answered) {
       const Renewal& first = in_flight_.front();
       // As with etcd an error ends the stream; the client opens another one.
-      if (first.outcome.is_refused()) return end(status_of(first.outcome));
+      if (!first.outcome) return end(first.outcome);
       const std::chrono::seconds ttl(std::clamp<std::int64_t>(first.response.ttl(), 0, kLongTtl_s));
       renewed_ = {first.request.id(), calls().timers.now(), first.came_at + ttl};
       ++unsent_;
@@ -103,7 +103,7 @@ class KeepAliveCall final : public GrpcCall {
     if (in_flight_.empty() && last_) end(*last_);
   }
 
-  void end_after_replies(const GrpcStatus& status) {
+  void end_after_replies(const api::Outcome& status) {
     if (!last_) last_ = status;
     if (in_flight_.empty()) end(*last_);
   }
@@ -111,9 +111,9 @@ class KeepAliveCall final : public GrpcCall {
   const std::unique_ptr<const api::Credentials> credentials_;
   // In request order. The handler may use an unanswered renewal even after the call has ended.
   std::deque<Renewal> in_flight_;
-  Renewed renewed_;                 // the last reply
-  std::size_t unsent_ = 0;          // replies that are not sent yet
-  std::optional<GrpcStatus> last_;  // ends the call when nothing is in flight any more
+  Renewed renewed_;                   // the last reply
+  std::size_t unsent_ = 0;            // replies that are not sent yet
+  std::optional<api::Outcome> last_;  // ends the call when nothing is in flight any more
 };
 
 }  // namespace

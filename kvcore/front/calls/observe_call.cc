@@ -30,7 +30,7 @@ class ObserveCall final : public GrpcCall {
 
   void give_up(api::Refusal reason) override {
     stream_.reset();
-    end(status_of(reason));
+    end(reason);
   }
 
  private:
@@ -40,7 +40,7 @@ class ObserveCall final : public GrpcCall {
   void on_message(std::string_view message) override {
     if (stream_ != nullptr) return;
     v3electionpb::LeaderRequest request;
-    if (const auto refusal = read_request(message, request)) return end(*refusal);
+    if (auto read = read_request(message, request); !read) return end(read);
     hold(kCopiesOfName * request.name().size(), MemoryKind::retained);
     oldest_.set_key(request.name() + "/");
     oldest_.set_range_end(request.name() + "0");  // the next character
@@ -69,18 +69,18 @@ class ObserveCall final : public GrpcCall {
     response_.Clear();
     calls().handler.submit_in(
         room_, api::RangeCall{{&oldest_, &response_, credentials_.get()}},
-        [this, self = shared_from_this()](std::optional<api::Refusal> refusal) {
-          calls().mailbox->post([this, self, refusal] { take_leader(refusal); });
+        [this, self = shared_from_this()](api::Reply<void> served) {
+          calls().mailbox->post([this, self, served] { take_leader(served); });
         });
   }
 
-  void take_leader(std::optional<api::Refusal> refusal) {
+  void take_leader(api::Reply<void> served) {
     is_asking_ = false;
     const etcdserverpb::RangeResponse response = std::move(response_);
     room_.release();
     room_.drained();
     if (is_ended() || stream_ == nullptr) return;
-    if (refusal) return end(status_without_code(*refusal));
+    if (!served) return end(without_code(served));
     leader_ = response.kvs_size() == 0 ? "" : response.kvs(0).key();
     if (response.kvs_size() > 0) tell(response.header(), response.kvs(0));
     watch(response.header().revision());

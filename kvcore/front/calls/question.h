@@ -1,7 +1,6 @@
 #pragma once
 
 #include <memory>
-#include <optional>
 #include <utility>
 
 #include "conclave/api/credentials.h"
@@ -11,8 +10,7 @@
 namespace conclave::front {
 
 // Submits an internal request from the front to the handler, without a user. `then` gets the
-// refusal, if any, and the response. It runs on the loop's thread, or never if that thread has
-// exited.
+// reply and the response. It runs on the loop's thread, or never if that thread has exited.
 template <class ApiCall, class Then>
 void ask(const std::shared_ptr<Calls>& calls, typename ApiCall::Request request, Then then) {
   static const api::Credentials kMember{.is_member = true};
@@ -24,8 +22,8 @@ void ask(const std::shared_ptr<Calls>& calls, typename ApiCall::Request request,
   question->request = std::move(request);
   calls->handler.submit(
       ApiCall{{&question->request, &question->response, &kMember}},
-      [mailbox = calls->mailbox, question, then](std::optional<api::Refusal> refusal) {
-        mailbox->run([question, then, refusal] { then(refusal, question->response); });
+      [mailbox = calls->mailbox, question, then](api::Reply<void> reply) {
+        mailbox->run([question, then, reply] { then(reply, question->response); });
       });
 }
 

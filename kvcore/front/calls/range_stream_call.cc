@@ -34,16 +34,14 @@ class RangeStreamCall final : public GrpcCall {
       : GrpcCall(std::move(calls), head, Kind::answered_once),
         credentials_(this->calls().credentials_of(head)) {}
 
-  void give_up(api::Refusal reason) override { end(status_of(reason)); }
+  void give_up(api::Refusal reason) override { end(reason); }
 
  private:
   // The error texts are etcd's. On seeing them, etcd's clients fall back to a plain Range.
   void on_message(std::string_view message) override {
     // As in etcd, Snapshot is the only streaming call that a learner answers.
-    if (calls().handler.is_learner()) {
-      return end(status_of(api::Refusal::not_supported_for_learner));
-    }
-    if (const auto refusal = read_request(message, request_)) return end(*refusal);
+    if (calls().handler.is_learner()) return end(api::Refusal::not_supported_for_learner);
+    if (auto read = read_request(message, request_); !read) return end(read);
     hold(decoded_bytes(), MemoryKind::retained);
     const bool by_key = request_.sort_target() == RangeRequest::KEY;
     if (request_.sort_order() == RangeRequest::DESCEND ||
@@ -77,18 +75,18 @@ class RangeStreamCall final : public GrpcCall {
     if (!is_whole_) request_.set_limit(limit_ > 0 ? std::min(left, part_keys_) : part_keys_);
     response_.Clear();
     is_reading_ = true;
-    calls().handler.submit_in(
-        room_, api::RangeCall{{&request_, &response_, credentials_.get()}, is_last_},
-        [this, self = shared_from_this()](std::optional<api::Refusal> refusal) {
-          calls().mailbox->run([this, self, refusal] { take_part(refusal); });
-        });
+    calls().handler.submit_in(room_,
+                              api::RangeCall{{&request_, &response_, credentials_.get()}, is_last_},
+                              [this, self = shared_from_this()](api::Reply<void> served) {
+                                calls().mailbox->run([this, self, served] { take_part(served); });
+                              });
   }
 
-  void take_part(std::optional<api::Refusal> refusal) {
+  void take_part(api::Reply<void> served) {
     is_reading_ = false;
     room_.release();
     if (is_ended()) return;
-    if (refusal) return end(status_of(*refusal));
+    if (!served) return end(served);
     if (!header_) {
       header_ = response_.header();
       if (request_.revision() <= 0) request_.set_revision(header_->revision());

@@ -21,7 +21,7 @@ class SnapshotCall final : public GrpcCall {
 
   void give_up(api::Refusal reason) override {
     pieces_.reset();
-    end(status_of(reason));
+    end(reason);
   }
 
  private:
@@ -29,7 +29,7 @@ class SnapshotCall final : public GrpcCall {
 
   void on_message(std::string_view message) override {
     if (is_asked_) return;
-    if (const auto refusal = read_request(message, request_)) return end(*refusal);
+    if (auto read = read_request(message, request_); !read) return end(read);
     // Reserve memory for the chunk being read, and for the copy of the leases and members.
     const std::uint64_t bytes = std::min<std::uint64_t>(16 << 20, calls().budget->bytes_max() / 16);
     if (client().share.retains_too_much()) return end(too_much_retained());
@@ -41,7 +41,7 @@ class SnapshotCall final : public GrpcCall {
     calls().handler.submit(api::SnapshotRightCall{{&request_, &response_, credentials_.get()}},
                            [this, self = shared_from_this()](const api::Outcome& outcome) {
                              calls().mailbox->run([this, self, outcome] {
-                               if (outcome.is_refused()) return end(status_of(outcome));
+                               if (!outcome) return end(outcome);
                                if (!is_ended()) open();
                              });
                            });
@@ -61,7 +61,7 @@ class SnapshotCall final : public GrpcCall {
   }
 
   void begin(std::shared_ptr<SnapshotPieces> chunks) {
-    if (chunks == nullptr) return end(status_of(api::Refusal::stopped));
+    if (chunks == nullptr) return end(api::Refusal::stopped);
     if (is_ended()) return;
     pieces_ = std::move(chunks);
     read_next();
@@ -79,8 +79,8 @@ class SnapshotCall final : public GrpcCall {
     if (pieces_ == nullptr) return;
     if (!chunk || !*chunk) {
       pieces_.reset();
-      return end(chunk ? GrpcStatus()
-                       : GrpcStatus{api::StatusCode::internal, chunk.error().message});
+      return end(chunk ? api::Outcome()
+                       : api::Outcome{api::StatusCode::internal, chunk.error().message});
     }
     etcdserverpb::SnapshotResponse response;
     response.set_version(std::string(api::kStorageVersion));

@@ -27,7 +27,7 @@ class TxnBatchCall final : public TxnCarrier {
 
   // Once the transactions have started, each of them gets its own give_up().
   void give_up(api::Refusal reason) override {
-    if (txns_.empty()) end(status_of(reason));
+    if (txns_.empty()) end(reason);
   }
 
  private:
@@ -79,16 +79,15 @@ class TxnBatchCall final : public TxnCarrier {
 
   // Short responses are collected and sent together. A long response is sent at once, because other
   // transactions may be waiting for its memory.
-  void add_response(Exchange& txn, const GrpcStatus& status) {
+  void add_response(Exchange& txn, const api::Outcome& status) {
     const auto own =
         std::ranges::find_if(txns_, [&](const auto& one) { return one.get() == &txn; });
-    const bool is_ok = status.code == api::StatusCode::ok;
-    if (!is_ok) txn.body_ = {};
+    if (!status) txn.body_ = {};
     const std::string first =
-        is_ok ? txn.body_.take_chunk().substr(kFrameHeadBytes) : status.message;
+        status ? txn.body_.take_chunk().substr(kFrameHeadBytes) : std::string(status.text());
     const std::size_t rest_bytes = txn.body_.size();
     append_le(responses_, static_cast<std::uint8_t>(own - txns_.begin()));
-    append_le(responses_, static_cast<std::uint8_t>(status.code));
+    append_le(responses_, static_cast<std::uint8_t>(status.code()));
     append_le(responses_, static_cast<std::uint32_t>(first.size() + rest_bytes));
     responses_ += first;
     const bool is_short = rest_bytes == 0 && first.size() < kShortResponseBytes;

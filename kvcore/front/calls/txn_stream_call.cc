@@ -28,8 +28,8 @@ class TxnStreamCall final : public TxnCarrier {
     // The client applies this status to its next request, which may be in flight but will not be
     // read. `no_leader` says that nothing was done, while `stopped` leaves the outcome unknown.
     if (reason == api::Refusal::stopped) reason = api::Refusal::no_leader;
-    if (txn_ == nullptr || txn_->is_finished_) return end(status_of(reason));
-    last_ = status_of(reason);
+    if (txn_ == nullptr || txn_->is_finished_) return end(reason);
+    last_ = reason;
   }
 
  private:
@@ -70,8 +70,8 @@ class TxnStreamCall final : public TxnCarrier {
     if (is_ended()) return;
     while (txn.body_.size() > 0) send(txn.body_.take_chunk());
     if (!txn.is_finished_) return;
-    const GrpcStatus status = status_in(txn.trailers_[0].value, txn.trailers_[1].value);
-    if (status.code != api::StatusCode::ok) return end(status);
+    const api::Outcome status = status_in(txn.trailers_[0].value, txn.trailers_[1].value);
+    if (!status) return end(status);
     if (last_) end(*last_);
   }
 
@@ -79,8 +79,8 @@ class TxnStreamCall final : public TxnCarrier {
     if (const std::shared_ptr<GrpcCall> txn = std::exchange(txn_, nullptr)) txn->detach();
   }
 
-  std::shared_ptr<GrpcCall> txn_;   // the current transaction, until its response is sent
-  std::optional<GrpcStatus> last_;  // ends the stream once txn_ is answered
+  std::shared_ptr<GrpcCall> txn_;     // the current transaction, until its response is sent
+  std::optional<api::Outcome> last_;  // ends the stream once txn_ is answered
 };
 
 std::shared_ptr<GrpcCall> make_txn_stream_call(const std::shared_ptr<Calls>& calls,

@@ -11,7 +11,7 @@ constexpr std::size_t kFreedEarlyBytes = 1 << 10;
 // The memory that a proxy and gRPC's client library hold for one forwarded call.
 constexpr std::uint64_t kBytesOfPassedCall = 10 << 10;
 
-GrpcStatus too_large_for_budget() {
+api::Outcome too_large_for_budget() {
   return {api::StatusCode::resource_exhausted,
           "etcdserver: response is too large: the ranges of a transaction may take half of "
           "--max-client-memory; read them in separate calls"};
@@ -33,7 +33,7 @@ UnaryCall::UnaryCall(std::shared_ptr<Calls> calls, const Fields& head, const Tra
 }
 
 void UnaryCall::give_up(api::Refusal reason) {
-  end(status_of(reason));
+  end(reason);
   abandon();
 }
 
@@ -54,7 +54,7 @@ void UnaryCall::on_message(std::string_view message) {
   if (std::exchange(has_request_, true)) {
     return end({api::StatusCode::internal, "grpc: a unary call with a second request"});
   }
-  if (const auto refusal = read_request(message, *request_)) return end(*refusal);
+  if (auto read = read_request(message, *request_); !read) return end(read);
   request_bytes_ = decoded_bytes();
   const std::uint64_t passed_bytes = calls().handler.asks_for_room() ? 0 : kBytesOfPassedCall;
   // The node keeps copies of the request for as long as the call waits.
@@ -100,8 +100,8 @@ UnaryCall::Encoded UnaryCall::encode() {
 // May be called on any thread. That thread encodes and frees the response, so that a long response
 // does not delay other calls.
 void UnaryCall::answer(const api::Outcome& outcome) {
-  Encoded encoded = outcome.is_refused() ? Encoded() : encode();
-  if (outcome.is_refused() || encoded.size + request_bytes_ / 4 > kFreedEarlyBytes) arena_.Reset();
+  Encoded encoded = outcome ? encode() : Encoded();
+  if (!outcome || encoded.size + request_bytes_ / 4 > kFreedEarlyBytes) arena_.Reset();
   const std::shared_ptr<Mailbox>& mailbox = calls().mailbox;
   if (mailbox->is_here()) return send_response(std::move(encoded), outcome);
   const bool posted = mailbox->post([this, encoded = std::move(encoded), outcome]() mutable {
@@ -112,17 +112,15 @@ void UnaryCall::answer(const api::Outcome& outcome) {
 
 void UnaryCall::send_response(Encoded encoded, const api::Outcome& outcome) {
   const std::shared_ptr<GrpcCall> self = std::move(self_);
-  const bool is_too_large =
-      room_.is_too_large() && outcome.is_refused() &&
-      std::optional<api::Refusal>(outcome) == api::Refusal::response_too_large;
+  const bool is_too_large = room_.is_too_large() && outcome == api::Refusal::response_too_large;
   if (reserved_bytes_ > 0) client().window.release(reserved_bytes_, encoded.size);
   room_.release();
   hold(0, MemoryKind::retained);
-  if (is_ended() || outcome.is_refused()) room_.drained();
+  if (is_ended() || !outcome) room_.drained();
   if (is_too_large) return end(too_large_for_budget());
   if (!encoded.pieces.empty()) reply(std::move(encoded.pieces));
   if (!encoded.whole.empty()) reply(std::move(encoded.whole));
-  end(hides_codes_ ? status_without_code(outcome) : status_of(outcome));
+  end(hides_codes_ ? without_code(outcome) : outcome);
 }
 
 // Tells the handler that the client no longer waits, so that it need not complete the response.

@@ -78,7 +78,7 @@ class WatchCall final : public GrpcCall {
 
   void give_up(api::Refusal reason) override {
     stream_.reset();
-    end(status_of(reason));
+    end(reason);
   }
 
  private:
@@ -99,13 +99,13 @@ class WatchCall final : public GrpcCall {
 
   void on_message(std::string_view message) override {
     etcdserverpb::WatchRequest request;
-    std::optional<GrpcStatus> refusal = read_request(message, request);
-    if (!refusal && request.has_create_request() && client().share.retains_too_much()) {
-      refusal = too_much_retained();
+    api::Outcome read = read_request(message, request);
+    if (read && request.has_create_request() && client().share.retains_too_much()) {
+      read = too_much_retained();
     }
-    if (refusal) {
+    if (!read) {
       stream_.reset();
-      return end(*refusal);
+      return end(read);
     }
     if (stream_ == nullptr || request.request_union_case() == request.REQUEST_UNION_NOT_SET) return;
     requests_bytes_ += decoded_bytes();
@@ -147,9 +147,7 @@ class WatchCall final : public GrpcCall {
       reply(std::move(head), std::move(message.body));
       ++unacknowledged_;
     }
-    if (unacknowledged_ > kUnacknowledgedMax) {
-      return end(status_of(api::Refusal::too_many_requests));
-    }
+    if (unacknowledged_ > kUnacknowledgedMax) return end(api::Refusal::too_many_requests);
     if (batch.requests_taken > 0) {
       // The oldest requests are taken first; their sizes are not known any more.
       const int left = std::max(requests_in_flight_ - batch.requests_taken, 0);

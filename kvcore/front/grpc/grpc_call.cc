@@ -39,24 +39,24 @@ OpenCall::Terms terms_of(const Fields& head, Time now, bool is_endless) {
 }
 
 // The message begins with gRPC's own wording, because clients recognize that.
-GrpcStatus too_long_request(std::size_t bytes_max) {
+api::Outcome too_long_request(std::size_t bytes_max) {
   return {api::StatusCode::resource_exhausted,
           formatted("grpc: received message larger than max ({} bytes, by --max-request-bytes)",
                     bytes_max)};
 }
 
-GrpcStatus unreadable_request() {
+api::Outcome unreadable_request() {
   return {api::StatusCode::internal, "the request cannot be decoded: it is malformed"};
 }
 
-GrpcStatus too_deep_request() {
+api::Outcome too_deep_request() {
   return {api::StatusCode::internal, "the request cannot be decoded: it is nested more than " +
                                          std::to_string(kNestingMax) + " levels deep"};
 }
 
-GrpcStatus too_many_fields(const google::protobuf::Descriptor& type, std::size_t fields_max) {
+api::Outcome too_many_fields(const google::protobuf::Descriptor& type, std::size_t fields_max) {
   if (&type == etcdserverpb::TxnRequest::descriptor()) {
-    return status_of(api::Refusal::too_many_operations);
+    return api::Refusal::too_many_operations;
   }
   return {api::StatusCode::resource_exhausted,
           formatted("the request has more than {} fields (--max-txn-ops)", fields_max)};
@@ -64,26 +64,21 @@ GrpcStatus too_many_fields(const google::protobuf::Descriptor& type, std::size_t
 
 }  // namespace
 
-GrpcStatus status_of(const api::Outcome& outcome) {
-  if (!outcome.is_refused()) return {};
-  return {outcome.code(), outcome.text()};
+api::Outcome without_code(const api::Outcome& outcome) {
+  const bool keeps_code = outcome || outcome.is_in_other_words() ||
+                          outcome.code() == api::StatusCode::unavailable ||
+                          outcome == api::Refusal::not_supported_for_learner;
+  if (keeps_code) return outcome;
+  return {api::StatusCode::unknown, std::string(outcome.text())};
 }
 
-GrpcStatus status_without_code(const api::Outcome& outcome) {
-  GrpcStatus status = status_of(outcome);
-  const std::optional<api::Refusal> refusal = outcome;
-  const bool keeps_code = !refusal || outcome.is_in_other_words() ||
-                          status.code == api::StatusCode::unavailable ||
-                          refusal == api::Refusal::not_supported_for_learner;
-  if (!keeps_code) status.code = api::StatusCode::unknown;
-  return status;
+api::Outcome status_in(std::string_view code, std::string_view message) {
+  const auto number = static_cast<api::StatusCode>(leading_integer<int>(code));
+  if (number == api::StatusCode::ok) return {};
+  return {number, percent_decoded(message)};
 }
 
-GrpcStatus status_in(std::string_view code, std::string_view message) {
-  return {static_cast<api::StatusCode>(leading_integer<int>(code)), percent_decoded(message)};
-}
-
-GrpcStatus status_in(std::span<const HeaderField> fields) {
+api::Outcome status_in(std::span<const HeaderField> fields) {
   const auto value_of = [fields](std::string_view name) {
     const auto found = std::ranges::find(fields, name, &HeaderField::name);
     return found != fields.end() ? found->value : std::string_view();
@@ -91,13 +86,13 @@ GrpcStatus status_in(std::span<const HeaderField> fields) {
   return status_in(value_of("grpc-status"), value_of("grpc-message"));
 }
 
-GrpcStatus too_much_retained() {
+api::Outcome too_much_retained() {
   return {api::StatusCode::resource_exhausted,
           "etcdserver: the calls and watchers of this connection take more than half of "
           "--max-client-memory"};
 }
 
-GrpcStatus missing_request() {
+api::Outcome missing_request() {
   return {api::StatusCode::internal, "grpc: a unary call without a request"};
 }
 
@@ -132,7 +127,7 @@ GrpcCall::Encoding GrpcCall::encoding_of(const Fields& head) {
 
 void GrpcCall::on_begin() {
   ++counts_->started;
-  if (const auto refusal = calls_->enter(*this)) return end(status_of(*refusal));
+  if (auto entered = calls_->enter(*this); !entered) return end(entered);
   if (client_->share.retains_too_much()) return end(too_much_retained());
   if (!turns_away()) on_open();
 }
@@ -143,8 +138,8 @@ bool GrpcCall::turns_away() {
   if (!client_->needs_login || is_public()) return false;
   const Login login = calls_->handler.login();
   if (login == Login::on) return false;
-  end(login == Login::off ? GrpcStatus{api::StatusCode::permission_denied, kOnlyThisHost}
-                          : status_of(api::Refusal::no_leader));
+  end(login == Login::off ? api::Outcome{api::StatusCode::permission_denied, kOnlyThisHost}
+                          : api::Refusal::no_leader);
   return true;
 }
 
@@ -226,8 +221,7 @@ void GrpcCall::reserve_next() {
                 MemoryKind::arriving);
 }
 
-std::optional<GrpcStatus> GrpcCall::read_request(std::string_view message,
-                                                 google::protobuf::Message& request) {
+api::Outcome GrpcCall::read_request(std::string_view message, google::protobuf::Message& request) {
   // A shorter request cannot take much more than the session counts for its stream.
   constexpr std::size_t kHarmlessBytes = 64;
   decoded_bytes_ = message.size();
@@ -235,9 +229,9 @@ std::optional<GrpcStatus> GrpcCall::read_request(std::string_view message,
   const google::protobuf::Arena* arena = request.GetArena();
   if (arena != nullptr && message.size() <= kShortMessageBytes && !is_long_request_ &&
       request.ParseFromArray(message.data(), static_cast<int>(message.size()))) {
-    if (message.size() <= kHarmlessBytes) return std::nullopt;
+    if (message.size() <= kHarmlessBytes) return {};
     decoded_bytes_ += arena->SpaceUsed();
-    return client_->share.retains_too_much() ? std::optional(too_much_retained()) : std::nullopt;
+    return client_->share.retains_too_much() ? too_much_retained() : api::Outcome();
   }
   if (message.size() > kHarmlessBytes) {
     const google::protobuf::Descriptor& type = *request.GetDescriptor();
@@ -251,7 +245,7 @@ std::optional<GrpcStatus> GrpcCall::read_request(std::string_view message,
     if (!is_long_request_ && client_->share.retains_too_much()) return too_much_retained();
   }
   if (!decode(message, request)) return unreadable_request();
-  return std::nullopt;
+  return {};
 }
 
 void GrpcCall::take_messages() {
@@ -318,18 +312,19 @@ void GrpcCall::reply(std::vector<std::string> chunks) {
   }
 }
 
-void GrpcCall::end(const GrpcStatus& status) {
+void GrpcCall::end(const api::Outcome& status) {
   if (std::exchange(is_ended_, true)) return;
-  count(status.code);
+  count(status.code());
   OpenCall::unlink();
   stop_waiting();
   std::array<char, 4> digits;
-  const char* end = std::to_chars(digits.begin(), digits.end(), static_cast<int>(status.code)).ptr;
+  const char* end =
+      std::to_chars(digits.begin(), digits.end(), static_cast<int>(status.code())).ptr;
   const HeaderField code{"grpc-status", std::string_view(digits.begin(), end)};
-  if (status.message.empty()) {
+  if (status.text().empty()) {
     return has_replied_ ? finish({code}) : respond_and_finish({kStatus, kContentType, code});
   }
-  const std::string text = percent_encoded(status.message, "%");
+  const std::string text = percent_encoded(status.text(), "%");
   const HeaderField message{"grpc-message", text};
   if (has_replied_) {
     finish({code, message});

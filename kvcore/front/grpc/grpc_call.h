@@ -2,7 +2,6 @@
 
 #include <cstddef>
 #include <memory>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -10,7 +9,7 @@
 
 #include <google/protobuf/message.h>
 
-#include "conclave/api/errors.h"
+#include "conclave/api/outcome.h"
 #include "conclave/front/calls/calls.h"
 #include "conclave/front/grpc/grpc_frame.h"
 #include "conclave/front/http/exchange.h"
@@ -19,24 +18,18 @@
 
 namespace conclave::front {
 
-struct GrpcStatus {
-  api::StatusCode code = api::StatusCode::ok;
-  std::string message{};
-};
-
-GrpcStatus status_of(const api::Outcome& outcome);
-// The same for calls that hide the codes of refusals (api/calls.h): the code becomes UNKNOWN,
-// unless it makes clients try another member.
-GrpcStatus status_without_code(const api::Outcome& outcome);
+// For calls that hide the codes of refusals (api/calls.h): the code becomes UNKNOWN, unless it
+// makes clients try another member.
+api::Outcome without_code(const api::Outcome& outcome);
 
 // Parses a wrapped call's status from its trailers, or from its headers if it has no body.
-GrpcStatus status_in(std::string_view code, std::string_view message);
-GrpcStatus status_in(std::span<const HeaderField> fields);
+api::Outcome status_in(std::string_view code, std::string_view message);
+api::Outcome status_in(std::span<const HeaderField> fields);
 
 // The status for a request that is refused because of BudgetShare::retains_too_much().
-GrpcStatus too_much_retained();
+api::Outcome too_much_retained();
 // The status for a call that needs a request and has ended without one.
-GrpcStatus missing_request();
+api::Outcome missing_request();
 
 // Decodes a message. Protobuf's default refuses messages nested deeper than 100 levels, but nested
 // transactions may be deeper.
@@ -84,10 +77,8 @@ class GrpcCall : public Exchange,
   Client& client() const { return *client_; }
   std::shared_ptr<BudgetShare> lasting_share() const { return {client_, &client_->share}; }
 
-  // For on_message(): decodes the request, unless that would cost too much. Returns the status with
-  // which to refuse it.
-  std::optional<GrpcStatus> read_request(std::string_view message,
-                                         google::protobuf::Message& request);
+  // For on_message(): decodes the request, unless that would cost too much.
+  api::Outcome read_request(std::string_view message, google::protobuf::Message& request);
   // The last request's size in memory once decoded, and whether it counted as a long request.
   std::uint64_t decoded_bytes() const { return decoded_bytes_; }
   bool is_long_request() const { return is_long_request_; }
@@ -113,7 +104,7 @@ class GrpcCall : public Exchange,
   // The same for a frame in chunks.
   void reply(std::vector<std::string> chunks);
   // Ends the call after its replies. If called again, it does nothing: the first status counts.
-  void end(const GrpcStatus& status);
+  void end(const api::Outcome& status);
   bool is_ended() const { return is_ended_; }
 
  private:

@@ -57,7 +57,7 @@ std::string_view type_of(const MethodName& method) {
 // Refuses a gRPC request that no method can take.
 class RefusedCall final : public GrpcCall {
  public:
-  RefusedCall(CallsPointer calls, const Fields& head, GrpcStatus status)
+  RefusedCall(CallsPointer calls, const Fields& head, api::Outcome status)
       : GrpcCall(std::move(calls), head, Kind::answered_once), status_(std::move(status)) {}
 
   void give_up(api::Refusal) override {}
@@ -67,7 +67,7 @@ class RefusedCall final : public GrpcCall {
   void on_message(std::string_view) override {}
   void on_last_message() override {}
 
-  const GrpcStatus status_;
+  const api::Outcome status_;
 };
 
 // The texts are those of etcd's server.
@@ -118,7 +118,7 @@ std::shared_ptr<GrpcCall> GrpcRoutes::open(const std::shared_ptr<Calls>& calls, 
   if (head.is_too_long()) {
     return std::make_shared<RefusedCall>(
         calls, head,
-        GrpcStatus{api::StatusCode::resource_exhausted, "grpc: the call's metadata is too long"});
+        api::Outcome{api::StatusCode::resource_exhausted, "grpc: the call's metadata is too long"});
   }
   const auto found = routes_.find(path);
   if (found != routes_.end()) {
@@ -135,7 +135,7 @@ std::shared_ptr<GrpcCall> GrpcRoutes::open(const std::shared_ptr<Calls>& calls, 
                 [this, calls](const Fields& fields) { return open(calls, fields, api::kTxnPath); });
   }
   return std::make_shared<RefusedCall>(
-      calls, head, GrpcStatus{api::StatusCode::unimplemented, unknown_method(path)});
+      calls, head, api::Outcome{api::StatusCode::unimplemented, unknown_method(path)});
 }
 
 void GrpcRoutes::write_metrics(MetricsText& text, bool with_times) const {

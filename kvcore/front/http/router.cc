@@ -14,22 +14,24 @@ constexpr FixedResponse::Text kUnknownOrigin{
 
 // A web page can set gRPC's content type too. But a browser speaks HTTP/2 only over TLS, and sends
 // Origin with every POST. That identifies real gRPC clients, which are exempt from the Host check.
-const FixedResponse::Text* Router::refusal_of(const PortTraits& port, const Fields& head,
-                                              bool is_grpc) const {
-  if (is_open_to_all_ || head.is_too_long()) return nullptr;  // the routes refuse a long head
+Result<void, const FixedResponse::Text*> Router::check_access(const PortTraits& port,
+                                                              const Fields& head,
+                                                              bool is_grpc) const {
+  if (is_open_to_all_ || head.is_too_long()) return {};  // the routes refuse a long head
   const std::string_view origin = head.find("origin");
   const bool is_grpc_client = is_grpc && origin.empty() && !head.find(":scheme").empty();
   if (!port.has_tls && !is_grpc_client && !access_.allows_host(head.find(":authority"))) {
     return &kUnknownHost;
   }
-  return access_.allows_origin(origin) ? nullptr : &kUnknownOrigin;
+  if (!access_.allows_origin(origin)) return &kUnknownOrigin;
+  return {};
 }
 
 std::shared_ptr<Exchange> Router::open(const PortTraits& port, const std::shared_ptr<Calls>& calls,
                                        const Fields& head) {
   const bool is_grpc = head.find("content-type").starts_with("application/grpc");
-  if (const FixedResponse::Text* refusal = refusal_of(port, head, is_grpc)) {
-    return std::make_shared<FixedResponse>(head, "", *refusal);
+  if (const auto allowed = check_access(port, head, is_grpc); !allowed) {
+    return std::make_shared<FixedResponse>(head, "", *allowed.error());
   }
   if (port.offer == Offer::grpc && !is_grpc) {
     return std::make_shared<FixedResponse>(head, "", kOnlyGrpc);

@@ -18,9 +18,9 @@ constexpr std::size_t kJsonPartBytes = 64 << 10;
 constexpr std::size_t kTextPerByte = 2;
 
 // Advice for a person whose request lacks a login; empty for any other error.
-std::string login_hint(const GrpcStatus& status) {
-  if (status.message != api::text_of(api::Refusal::user_name_empty).text &&
-      status.message != api::text_of(api::Refusal::no_password_user).text) {
+std::string login_hint(const api::Outcome& status) {
+  if (status.text() != api::text_of(api::Refusal::user_name_empty).text &&
+      status.text() != api::text_of(api::Refusal::no_password_user).text) {
     return {};
   }
   return "A client certificate does not log in a JSON request. If authentication is on, post name "
@@ -31,14 +31,14 @@ std::string login_hint(const GrpcStatus& status) {
 
 // etcd 3.4 has `error` and `code`, 3.6 and later `code` and `message`. Clients compare those texts
 // as a whole, so advice has a field of its own.
-std::string json_of_status(const GrpcStatus& status) {
-  const std::string text = quoted_json(status.message);
+std::string json_of_status(const api::Outcome& status) {
+  const std::string text = quoted_json(status.text());
   const std::string hint = login_hint(status);
-  return R"({"error":)" + text + R"(,"code":)" + std::to_string(static_cast<int>(status.code)) +
+  return R"({"error":)" + text + R"(,"code":)" + std::to_string(static_cast<int>(status.code())) +
          R"(,"message":)" + text + (hint.empty() ? "" : R"(,"hint":)" + quoted_json(hint)) + "}";
 }
 
-GrpcStatus too_long_text(std::size_t bytes_max) {
+api::Outcome too_long_text(std::size_t bytes_max) {
   return {api::StatusCode::resource_exhausted,
           formatted("the request is too long: more than {} bytes of JSON (--max-request-bytes)",
                     bytes_max)};
@@ -270,7 +270,7 @@ void JsonCall::take_responses(const std::string& text) {
   count_untranslated();
 }
 
-void JsonCall::end_call(GrpcStatus status) {
+void JsonCall::end_call(api::Outcome status) {
   if (status_) return;
   status_ = std::move(status);
   stop_waiting();
@@ -278,15 +278,15 @@ void JsonCall::end_call(GrpcStatus status) {
   go_on_soon();
 }
 
-void JsonCall::finish_response(const GrpcStatus& status) {
+void JsonCall::finish_response(const api::Outcome& status) {
   close_call();
-  const bool is_fine = status.code == api::StatusCode::ok;
+  const bool is_fine = status.has_value();
   if (!method_.server_streaming() && !has_begun_) {
-    return answer(http_status(status.code), kJson,
+    return answer(http_status(status.code()), kJson,
                   is_fine ? std::move(response_) : json_of_status(status));
   }
   const std::string last = is_fine ? "" : R"({"error":)" + json_of_status(status) + "}\n";
-  if (!has_begun_) return answer(http_status(status.code), kJson, last);
+  if (!has_begun_) return answer(http_status(status.code()), kJson, last);
   if (!last.empty()) send(last);
   finish({});
 }

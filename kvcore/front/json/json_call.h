@@ -47,8 +47,8 @@ class JsonCall final : public WebResponse,
   // The result of translating requests.
   struct Requests {
     std::string frames{};
-    std::optional<GrpcStatus> error{};  // set if the request after `frames` is invalid
-    std::size_t rest_bytes = 0;         // text of a request that is not complete yet
+    std::optional<api::Outcome> error{};  // set if the request after `frames` is invalid
+    std::size_t rest_bytes = 0;           // text of a request that is not complete yet
   };
 
   void on_begin() override;
@@ -78,8 +78,8 @@ class JsonCall final : public WebResponse,
   void take_responses(const std::string& text);
   void count_untranslated();
   void consume_text();
-  void end_call(GrpcStatus status);
-  void finish_response(const GrpcStatus& status);
+  void end_call(api::Outcome status);
+  void finish_response(const api::Outcome& status);
   void close_call();
 
   const std::shared_ptr<Calls> calls_;
@@ -107,10 +107,10 @@ class JsonCall final : public WebResponse,
   JsonResponses responses_;
 
   Charge untranslated_;
-  std::string response_;              // buffers a unary response while it is short
-  bool has_begun_ = false;            // the response to the client has started
-  bool owes_drained_ = false;         // the call has replied since its last on_drained()
-  std::optional<GrpcStatus> status_;  // ends the response, after the responses so far
+  std::string response_;                // buffers a unary response while it is short
+  bool has_begun_ = false;              // the response to the client has started
+  bool owes_drained_ = false;           // the call has replied since its last on_drained()
+  std::optional<api::Outcome> status_;  // ends the response, after the responses so far
 };
 
 }  // namespace conclave::front

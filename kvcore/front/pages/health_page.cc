@@ -85,11 +85,11 @@ Asked asked_by(std::string_view path) {
 }  // namespace
 
 void HealthPage::on_end() {
-  const auto answered = [self = shared_from_this()](std::optional<api::Refusal> refusal,
+  const auto answered = [self = shared_from_this()](api::Reply<void> reply,
                                                     const etcdserverpb::StatusResponse& status) {
     self->status_ = status;
     // A member that refuses Status is about to end or has failed, and also refuses all reads.
-    if (refusal) self->status_.add_errors(std::string(api::text_of(*refusal).text));
+    if (!reply) self->status_.add_errors(std::string(api::text_of(reply.error()).text));
     self->check_next();
   };
   ask<api::StatusCall>(calls_, {}, answered);
@@ -116,15 +116,14 @@ void HealthPage::read(bool is_serializable) {
   request.set_serializable(is_serializable);
   ask<api::RangeCall>(
       calls_, std::move(request),
-      [self = shared_from_this()](std::optional<api::Refusal> refusal,
-                                  const etcdserverpb::RangeResponse&) {
+      [self = shared_from_this()](api::Reply<void> reply, const etcdserverpb::RangeResponse&) {
         // A restart would not help a member that is still waiting for the others or their data.
-        if (refusal == api::Refusal::no_leader && self->path_.starts_with("/livez") &&
+        if (reply == api::Refusal::no_leader && self->path_.starts_with("/livez") &&
             !self->calls_->handler.why_not_joined().empty()) {
-          refusal.reset();
+          reply = {};
         }
         self->failures_.push_back(
-            refusal ? "RANGE ERROR:" + std::string(api::text_of(*refusal).text) : "");
+            reply ? "" : "RANGE ERROR:" + std::string(api::text_of(reply.error()).text));
         self->check_next();
       });
 }

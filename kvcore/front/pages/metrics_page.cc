@@ -81,8 +81,7 @@ void write_process(MetricsText& text) {
 void MetricsPage::on_end() {
   ask<api::StatusCall>(
       calls_, {},
-      [self = shared_from_this()](std::optional<api::Refusal>,
-                                  const etcdserverpb::StatusResponse& status) {
+      [self = shared_from_this()](api::Reply<void>, const etcdserverpb::StatusResponse& status) {
         MetricsText text;
         write_status(status, text);
         self->routes_.write_metrics(text, self->calls_->limits.times_calls);

@@ -24,15 +24,15 @@ api::Reply<auth::Caller> Callers::identify(const api::Credentials* credentials, 
   return auth::Caller{*user, accounts.revision()};
 }
 
-std::optional<Refusal> Callers::refusal_of(const api::AnyCall& call, Instant now) {
-  if (!core_.state.accounts().enabled()) return std::nullopt;
+api::Reply<void> Callers::check(const api::AnyCall& call, Instant now) {
+  if (!core_.state.accounts().enabled()) return {};
   const auth::Needs needs = auth::needs_of(call);
   const api::Credentials* credentials = shown_by(call);
-  if (credentials != nullptr && credentials->is_member) return std::nullopt;
-  if (needs.empty() && credentials == nullptr) return std::nullopt;
+  if (credentials != nullptr && credentials->is_member) return {};
+  if (needs.empty() && credentials == nullptr) return {};
   const api::Reply<auth::Caller> caller = identify(credentials, now);
   if (!caller) return caller.error();
-  return core_.state.accounts().refusal_of(*caller, needs, core_.state.lessor());
+  return core_.state.accounts().check(*caller, needs, core_.state.lessor());
 }
 
 bool Callers::is_ahead(const api::Credentials* credentials) const {

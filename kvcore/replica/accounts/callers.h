@@ -27,7 +27,7 @@ class Callers {
   // token is not valid.
   api::Reply<auth::Caller> identify(const api::Credentials* credentials, Instant now);
   // Checks the permissions for a call that this member answers from its applied state.
-  std::optional<api::Refusal> refusal_of(const api::AnyCall& call, Instant now);
+  api::Reply<void> check(const api::AnyCall& call, Instant now);
 
   // Whether another member gave the client its token, and this one has not applied that login yet.
   bool is_ahead(const api::Credentials* credentials) const;

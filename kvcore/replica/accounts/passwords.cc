@@ -39,14 +39,13 @@ void Passwords::check(RequestId id, const api::AuthenticateCall& call, Instant n
   caller.set_user(call.request->name());
   caller.set_revision(accounts.revision());
   const Instant deadline = now + core_.options.request_timeout;
-  if (const auto refusal =
-          begin({id, call.response, std::move(proposal), deadline}, std::move(password), *hash)) {
-    core_.answer(id, refusal);
-  }
+  const auto begun =
+      begin({id, call.response, std::move(proposal), deadline}, std::move(password), *hash);
+  if (!begun) core_.answer(id, begun);
 }
 
-std::optional<Refusal> Passwords::hash(RequestId id, google::protobuf::Message* response,
-                                       std::string password, Proposal proposal, Instant now) {
+api::Reply<void> Passwords::hash(RequestId id, google::protobuf::Message* response,
+                                 std::string password, Proposal proposal, Instant now) {
   if (password.size() > kPasswordBytesMax) return Refusal::password_too_long;
   const Instant deadline = now + core_.options.request_timeout;
   return begin({id, response, std::move(proposal), deadline}, std::move(password), "");
@@ -62,7 +61,7 @@ bool Passwords::has_room_for(const std::string& user) const {
   return true;
 }
 
-std::optional<Refusal> Passwords::begin(InFlight call, std::string password, std::string hash) {
+api::Reply<void> Passwords::begin(InFlight call, std::string password, std::string hash) {
   const Caller& caller = call.proposal.login().caller();
   if (!has_room_for(caller.user())) return Refusal::too_many_requests;
   const std::uint64_t number = next_number_++;
@@ -72,18 +71,18 @@ std::optional<Refusal> Passwords::begin(InFlight call, std::string password, std
                                         {caller.user(), caller.revision()},
                                         call.deadline});
   in_flight_.emplace(number, std::move(call));
-  return std::nullopt;
+  return {};
 }
 
 void Passwords::done(std::uint64_t number, std::optional<std::string> text, Instant now) {
   auto found = in_flight_.extract(number);
   if (found.empty()) return;
   InFlight& call = found.mapped();
-  if (const auto refusal = finish(call, std::move(text), now)) core_.answer(call.id, refusal);
+  const auto finished = finish(call, std::move(text), now);
+  if (!finished) core_.answer(call.id, finished);
 }
 
-std::optional<Refusal> Passwords::finish(InFlight& call, std::optional<std::string> text,
-                                         Instant now) {
+api::Reply<void> Passwords::finish(InFlight& call, std::optional<std::string> text, Instant now) {
   Proposal& proposal = call.proposal;
   if (proposal.has_login()) {
     if (!text) return Refusal::authentication_failed;
@@ -92,8 +91,8 @@ std::optional<Refusal> Passwords::finish(InFlight& call, std::optional<std::stri
       auto& response = static_cast<etcdserverpb::AuthenticateResponse&>(*call.response);
       core_.fill_current_header(response.mutable_header());
       response.set_token(*std::move(text));
-      core_.answer(call.id, std::nullopt);
-      return std::nullopt;
+      core_.answer(call.id, {});
+      return {};
     }
     proposal.mutable_login()->set_token(*std::move(text));
   } else if (!text) {

@@ -24,8 +24,8 @@ class Passwords {
   // Checks the password of a user who logs in, against the applied state.
   void check(RequestId id, const api::AuthenticateCall& call, Instant now);
   // Hashes the password of a UserAdd or UserChangePassword, and then proposes the call.
-  std::optional<api::Refusal> hash(RequestId id, google::protobuf::Message* response,
-                                   std::string password, Proposal proposal, Instant now);
+  api::Reply<void> hash(RequestId id, google::protobuf::Message* response, std::string password,
+                        Proposal proposal, Instant now);
   // See Replica::password_done().
   void done(std::uint64_t number, std::optional<std::string> text, Instant now);
 
@@ -50,8 +50,8 @@ class Passwords {
   };
 
   bool has_room_for(const std::string& user) const;
-  std::optional<api::Refusal> begin(InFlight call, std::string password, std::string hash);
-  std::optional<api::Refusal> finish(InFlight& call, std::optional<std::string> text, Instant now);
+  api::Reply<void> begin(InFlight call, std::string password, std::string hash);
+  api::Reply<void> finish(InFlight& call, std::optional<std::string> text, Instant now);
 
   Core& core_;
   Proposals& proposals_;

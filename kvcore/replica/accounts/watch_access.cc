@@ -31,10 +31,10 @@ void WatchAccess::create_if_allowed(watch::StreamId stream,
                                     const etcdserverpb::WatchCreateRequest& request,
                                     const api::Credentials* credentials, Instant now) {
   const api::Reply<auth::Caller> caller = callers_.identify(credentials, now);
-  const auto refusal = caller ? core_.state.accounts().refusal_of(*caller, auth::needs_of(request),
-                                                                  core_.state.lessor())
-                              : std::optional(caller.error());
-  if (refusal) return watches_.refuse(stream, api::status_text(*refusal));
+  const api::Reply<void> allowed = caller.and_then([&](const auth::Caller& user) {
+    return core_.state.accounts().check(user, auth::needs_of(request), core_.state.lessor());
+  });
+  if (!allowed) return watches_.refuse(stream, api::status_text(allowed.error()));
   watches_.create(stream, request, {caller->user, caller->revision});
 }
 
@@ -43,9 +43,9 @@ void WatchAccess::check_watchers() {
   if (!accounts.enabled()) return;
   watches_.cancel_if([&](const watch::Reader& reader, const mvcc::WatchSpec& spec) {
     const auth::Needs needs{{auth::Need::Kind::read, spec.key, spec.range_end}};
-    const auto refusal =
-        accounts.refusal_of({reader.user, reader.revision}, needs, core_.state.lessor());
-    return refusal ? api::status_text(*refusal) : std::string();
+    const auto allowed =
+        accounts.check({reader.user, reader.revision}, needs, core_.state.lessor());
+    return allowed ? std::string() : api::status_text(allowed.error());
   });
 }
 

@@ -132,7 +132,7 @@ void LeaseDriver::applied(const Proposal& proposal, const StateMachine::Outcome&
     core_.fill_current_header(response.mutable_header());
     response.set_id(renewals[i].lease);
     response.set_ttl(outcome.renewed[answered + i].ttl_s);
-    core_.answer(renewals[i].id, std::nullopt);
+    core_.answer(renewals[i].id, {});
   }
 }
 

@@ -38,7 +38,7 @@ class OwnCalls {
   // `carry_out` takes a call as if it were a client's.
   OwnCalls(Core& core, CarryOut carry_out) : core_(core), carry_out_(std::move(carry_out)) {}
 
-  // Makes the call. A later proceed() calls `then` with the refusal, the response and the time. A
+  // Makes the call. A later proceed() calls `then` with the reply, the response and the time. A
   // write is given up at `deadline`, by default when a client's write would be.
   template <class ApiCall, class Then>
   void make(const Client& client, typename ApiCall::Request request, Instant now, Then then,
@@ -53,11 +53,10 @@ class OwnCalls {
     if (client.credentials != nullptr) messages->credentials = *client.credentials;
     const api::Credentials* shown = messages->credentials ? &*messages->credentials : nullptr;
     const RequestId id = kOwnCall | next_++;
-    calls_[id] = {
-        client.response, &messages->response,
-        [messages, then = std::move(then)](std::optional<api::Refusal> refusal, Instant later) {
-          then(refusal, std::as_const(messages->response), later);
-        }};
+    calls_[id] = {client.response, &messages->response,
+                  [messages, then = std::move(then)](api::Reply<void> reply, Instant later) {
+                    then(reply, std::as_const(messages->response), later);
+                  }};
     if (client.response != nullptr) by_client_[client.response] = id;
     carry_out_(id, ApiCall{{&messages->request, &messages->response, shown}}, now, deadline);
   }
@@ -69,7 +68,7 @@ class OwnCalls {
         const auto call = calls_.extract(answer.id);
         CONCLAVE_CHECK(!call.empty(), "each call is answered once");
         by_client_.erase(call.mapped().client_response);
-        call.mapped().then(answer.refusal, now);
+        call.mapped().then(answer.reply, now);
       }
     }
   }
@@ -89,7 +88,7 @@ class OwnCalls {
   struct Call {
     const google::protobuf::Message* client_response = nullptr;
     const google::protobuf::Message* response = nullptr;
-    std::function<void(std::optional<api::Refusal>, Instant now)> then;
+    std::function<void(api::Reply<void>, Instant now)> then;
   };
 
   Core& core_;

@@ -68,7 +68,7 @@ void QueueWrites::installed(Proposals& proposals) {
       continue;
     }
     *static_cast<etcdserverpb::TxnResponse*>(call->response) = response_with(*place);
-    core_.answer(call->id, std::nullopt);
+    core_.answer(call->id, {});
   }
 }
 

@@ -35,7 +35,7 @@ bool will_pass(Refusal refusal) {
 
 }  // namespace
 
-std::optional<Refusal> Turns::enter(RequestId id, const Call& call, Instant now) {
+api::Reply<void> Turns::enter(RequestId id, const Call& call, Instant now) {
   if (contenders_.size() >= core_.options.max_waiting_calls) return Refusal::too_many_requests;
   if (closed_until_ || core_.stall.is_behind) return Refusal::no_leader;
   Contender entering;
@@ -48,7 +48,7 @@ std::optional<Refusal> Turns::enter(RequestId id, const Call& call, Instant now)
         if (each.credentials != nullptr) entering.credentials = *each.credentials;
       },
       call);
-  if (auto refusal = identify(entering, now)) return refusal;
+  if (auto known = identify(entering, now); !known) return known;
   const Number number = next_++;
   Contender& contender = contenders_[number] = std::move(entering);
   by_response_[response_of(call)] = number;
@@ -58,7 +58,7 @@ std::optional<Refusal> Turns::enter(RequestId id, const Call& call, Instant now)
   } else {
     grant_lease(number, contender, now);
   }
-  return std::nullopt;
+  return {};
 }
 
 Turns::Contender* Turns::find(Number number) {
@@ -66,14 +66,14 @@ Turns::Contender* Turns::find(Number number) {
   return found != contenders_.end() ? &found->second : nullptr;
 }
 
-std::optional<Refusal> Turns::identify(Contender& contender, Instant now) {
-  if (!contender.credentials || !core_.state.accounts().enabled()) return std::nullopt;
+api::Reply<void> Turns::identify(Contender& contender, Instant now) {
+  if (!contender.credentials || !core_.state.accounts().enabled()) return {};
   const api::Reply<auth::Caller> user = callers_.identify(&*contender.credentials, now);
   if (!user) return user.error();
   contender.user = *user;
   contender.credentials->token.clear();
   contender.credentials->certificate_name = user->user;
-  return std::nullopt;
+  return {};
 }
 
 // False if the user's password was changed, or the user deleted, since the call came. Such a
@@ -93,12 +93,12 @@ OwnCalls::Client Turns::client_of(const Contender& contender) const {
 void Turns::grant_lease(Number number, Contender& contender, Instant now) {
   etcdserverpb::LeaseGrantRequest request;
   request.set_ttl(kLeaseTtl_s);
-  const auto then = [this, number](std::optional<Refusal> refusal,
+  const auto then = [this, number](api::Reply<void> reply,
                                    const etcdserverpb::LeaseGrantResponse& response,
                                    Instant later) {
     Contender* found = find(number);
     if (found == nullptr) return;
-    if (refusal || !found->is_awaited) return end(number, refusal.value_or(Refusal::stopped));
+    if (!reply || !found->is_awaited) return end(number, reply ? Refusal::stopped : reply.error());
     found->lease = response.id();
     found->has_own_lease = true;
     send_entry(number, *found, later);
@@ -108,25 +108,25 @@ void Turns::grant_lease(Number number, Contender& contender, Instant now) {
 
 void Turns::send_entry(Number number, Contender& contender, Instant now) {
   contender.own.key = contender_key(contender.name, contender.lease);
-  const auto then = [this, number](std::optional<Refusal> refusal, const TxnResponse& response,
-                                   Instant later) { take_entry(number, refusal, response, later); };
+  const auto then = [this, number](api::Reply<void> reply, const TxnResponse& response,
+                                   Instant later) { take_entry(number, reply, response, later); };
   own_calls_.make<api::TxnCall>(
       client_of(contender),
       enter_queue(contender.name, contender.own.key, contender.lease, value_of(contender.call)),
       now, then, kNever);
 }
 
-void Turns::take_entry(Number number, std::optional<Refusal> refusal, const TxnResponse& response,
+void Turns::take_entry(Number number, api::Reply<void> reply, const TxnResponse& response,
                        Instant now) {
   Contender* contender = find(number);
   if (contender == nullptr) return;
   // The member installed a snapshot that may cover the entry, so the outcome is unknown. Repeat the
   // write to learn it.
-  if (refusal == Refusal::timeout && contender->is_awaited) {
+  if (reply == Refusal::timeout && contender->is_awaited) {
     return send_entry(number, *contender, now);
   }
-  if (refusal == Refusal::timeout) return due_.push_back(number);  // see finds_lost_entry()
-  if (refusal) return end(number, *refusal);
+  if (reply == Refusal::timeout) return due_.push_back(number);  // see finds_lost_entry()
+  if (!reply) return end(number, reply.error());
   const Entered place = entered(response);
   contender->own.create_revision = place.create_revision;
   contender->revision = place.revision;
@@ -136,20 +136,20 @@ void Turns::take_entry(Number number, std::optional<Refusal> refusal, const TxnR
 }
 
 void Turns::read_queue(Number number, Contender& contender, Instant now, bool serializable) {
-  const auto then = [this, number](std::optional<Refusal> refusal, const TxnResponse& response,
-                                   Instant later) { take_queue(number, refusal, response, later); };
+  const auto then = [this, number](api::Reply<void> reply, const TxnResponse& response,
+                                   Instant later) { take_queue(number, reply, response, later); };
   own_calls_.make<api::TxnCall>(
       client_of(contender), read_request(contender.name, contender.own, serializable), now, then);
 }
 
-void Turns::take_queue(Number number, std::optional<Refusal> refusal, const TxnResponse& response,
+void Turns::take_queue(Number number, api::Reply<void> reply, const TxnResponse& response,
                        Instant now) {
   Contender* contender = find(number);
   if (contender == nullptr) return;
   // The contender keeps its place in the queue, and reads it again later.
-  if (refusal && will_pass(*refusal)) return later_.push_back(number);
-  if (refusal && std::exchange(contender->was_refused, true)) return end(number, *refusal);
-  if (refusal) return send_away(number, *contender, *refusal);
+  if (!reply && will_pass(reply.error())) return later_.push_back(number);
+  if (!reply && std::exchange(contender->was_refused, true)) return end(number, reply.error());
+  if (!reply) return send_away(number, *contender, reply.error());
   if (!is_valid(*contender)) answer(*contender, Refusal::old_auth_revision);
   const auto& own = response.responses(0).response_range();
   if (finds_lost_entry(*contender, own)) return due_.push_back(number);
@@ -259,15 +259,15 @@ void Turns::leave(Number number, Contender& contender, Instant now) {
   const bool made_key = contender.made_key();
   const bool may_hold = !made_key && contender.ahead.key.empty();
   if (may_hold) return end(number, Refusal::stopped);
-  const auto then = [this, number, made_key](std::optional<Refusal> refusal,
-                                             const TxnResponse& response, Instant) {
+  const auto then = [this, number, made_key](api::Reply<void> reply, const TxnResponse& response,
+                                             Instant) {
     Contender* found = find(number);
     if (found == nullptr) return;
     // The alarm CORRUPT refuses all writes and stops lease expiry, so the key stays. Retry later.
-    if (refusal && (will_pass(*refusal) || refusal == Refusal::corrupt)) {
+    if (!reply && (will_pass(reply.error()) || reply == Refusal::corrupt)) {
       return later_.push_back(number);
     }
-    if (refusal) return end(number, *refusal);
+    if (!reply) return end(number, reply.error());
     if (response.succeeded() || made_key) return end(number, Refusal::stopped);
     found->ahead = {};
     due_.push_back(number);
@@ -293,14 +293,14 @@ void Turns::take_turn(Number number, Contender& contender,
                           leader.set_lease(contender.lease);
                         }},
              contender.call);
-  answer(contender, std::nullopt);
+  answer(contender, {});
   contenders_.erase(number);
 }
 
-void Turns::answer(Contender& contender, std::optional<Refusal> refusal) {
+void Turns::answer(Contender& contender, api::Reply<void> reply) {
   if (!std::exchange(contender.is_awaited, false)) return;
   by_response_.erase(response_of(contender.call));
-  core_.answer(contender.caller, refusal);
+  core_.answer(contender.caller, reply);
 }
 
 void Turns::end(Number number, Refusal refusal) {

@@ -49,8 +49,8 @@ class Turns {
   Turns(Core& core, Callers& callers, Proposals& proposals, OwnCalls& own_calls)
       : core_(core), callers_(callers), proposals_(proposals), own_calls_(own_calls) {}
 
-  // Returns a refusal, or nothing; then the caller `id` is answered when it has its turn.
-  std::optional<api::Refusal> enter(RequestId id, const Call& call, Instant now);
+  // If this succeeds, the caller `id` is answered when it has its turn.
+  api::Reply<void> enter(RequestId id, const Call& call, Instant now);
 
   // The events of a revision that was applied.
   void notify(const mvcc::RevisionEvents& events);
@@ -105,16 +105,16 @@ class Turns {
   };
 
   Contender* find(Number number);
-  std::optional<api::Refusal> identify(Contender& contender, Instant now);
+  api::Reply<void> identify(Contender& contender, Instant now);
   bool is_valid(const Contender& contender) const;
   OwnCalls::Client client_of(const Contender& contender) const;
   void grant_lease(Number number, Contender& contender, Instant now);
   void send_entry(Number number, Contender& contender, Instant now);
-  void take_entry(Number number, std::optional<api::Refusal> refusal,
-                  const etcdserverpb::TxnResponse& response, Instant now);
+  void take_entry(Number number, api::Reply<void> reply, const etcdserverpb::TxnResponse& response,
+                  Instant now);
   void read_queue(Number number, Contender& contender, Instant now, bool serializable);
-  void take_queue(Number number, std::optional<api::Refusal> refusal,
-                  const etcdserverpb::TxnResponse& response, Instant now);
+  void take_queue(Number number, api::Reply<void> reply, const etcdserverpb::TxnResponse& response,
+                  Instant now);
   bool finds_lost_entry(Contender& contender, const etcdserverpb::RangeResponse& own) const;
   void send_away(Number number, Contender& contender, api::Refusal refusal);
   void interrupt(Contender& contender, api::Refusal refusal);
@@ -123,7 +123,7 @@ class Turns {
   void unpark(Number number, Contender& contender);
   bool exists(const Place& place) const;
   void take_turn(Number number, Contender& contender, const etcdserverpb::ResponseHeader& header);
-  void answer(Contender& contender, std::optional<api::Refusal> refusal);
+  void answer(Contender& contender, api::Reply<void> reply);
   void end(Number number, api::Refusal refusal);
   api::Refusal refusal_when_draining() const;
 

@@ -73,8 +73,8 @@ EmptyStart decide_for_new(const EmptyMember& member, const ListedPeers& peers) {
           "this member with --initial-cluster-state existing or auto. To replace that cluster, "
           "stop its members, move their data away, and restart this member");
     }
-    if (auto reason = reason_to_refuse(peer.answer->membership, member.founder.id, 0)) {
-      return {.kind = EmptyStart::Kind::refuse, .reason = *std::move(reason)};
+    if (auto known = check_member(peer.answer->membership, member.founder.id, 0); !known) {
+      return {.kind = EmptyStart::Kind::refuse, .reason = known.error()};
     }
   }
   return {};
@@ -176,9 +176,9 @@ const Member* find_by_peer_urls(const Membership& membership,
   return nullptr;
 }
 
-std::optional<std::string> reason_to_refuse(const Membership& membership, raft::NodeId member,
-                                            std::uint64_t data_incarnation) {
-  if (membership.accepts(member, data_incarnation)) return std::nullopt;
+Result<void, std::string> check_member(const Membership& membership, raft::NodeId member,
+                                       std::uint64_t data_incarnation) {
+  if (membership.accepts(member, data_incarnation)) return {};
   if (membership.removed(member)) {
     return "member " + hex(member) +
            " was removed from the cluster; one that is added anew begins with an empty data "

@@ -89,8 +89,8 @@ std::optional<std::uint64_t> incarnation_to_take_over(const ClusterDescription& 
 // Returns the member that has these peer URLs, or null if there is none.
 const Member* find_by_peer_urls(const Membership& membership, const std::vector<std::string>& urls);
 
-// Returns why the cluster rejects this member with this data directory, or nullopt if it accepts.
-std::optional<std::string> reason_to_refuse(const Membership& membership, raft::NodeId member,
-                                            std::uint64_t data_incarnation);
+// Fails with the reason if the cluster rejects this member with this data directory.
+Result<void, std::string> check_member(const Membership& membership, raft::NodeId member,
+                                       std::uint64_t data_incarnation);
 
 }  // namespace conclave::replica

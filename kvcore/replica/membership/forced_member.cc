@@ -1,7 +1,5 @@
 #include "conclave/replica/membership/forced_member.h"
 
-#include <utility>
-
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/replica/membership/empty_start.h"
@@ -10,18 +8,18 @@ namespace conclave::replica {
 
 // The id of a removed member is not used again, the incarnation of a member's data never changes,
 // and no member returns to an earlier lineage. So those refusals are final.
-std::optional<PeerRefusal> refusal_of_peer(const Membership& membership, std::uint64_t own_lineage,
-                                           const Introduction& caller) {
-  if (auto reason = reason_to_refuse(membership, caller.member, caller.data_incarnation)) {
-    return PeerRefusal{*std::move(reason), /*is_final=*/true, membership.removed(caller.member)};
+Result<void, PeerRefusal> check_peer(const Membership& membership, std::uint64_t own_lineage,
+                                     const Introduction& caller) {
+  if (auto known = check_member(membership, caller.member, caller.data_incarnation); !known) {
+    return PeerRefusal{known.error(), /*is_final=*/true, membership.removed(caller.member)};
   }
-  if (caller.lineage == own_lineage) return std::nullopt;
+  if (caller.lineage == own_lineage) return {};
   if (!membership.descends_from(caller.lineage)) {
     return PeerRefusal{"member " + hex(caller.member) +
                        " belongs to a copy of this cluster that --force-new-cluster has split off"};
   }
   // The caller may have lost its lineage because release 0.8 rebuilt its store from the log.
-  if (membership.find(caller.member) != nullptr) return std::nullopt;
+  if (membership.find(caller.member) != nullptr) return {};
   // The caller was added by an entry that the forced member never received.
   return PeerRefusal{"member " + hex(caller.member) + " was removed by --force-new-cluster",
                      /*is_final=*/true, /*is_given_up=*/true};

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -24,10 +23,10 @@ struct PeerRefusal {
   bool is_given_up = false;  // true if the caller was removed, and must never serve again
 };
 
-// Returns why to refuse a peer that has this cluster's id, or nullopt to accept it. `own_lineage`
+// Decides whether to accept a peer that has the same cluster id as this member. `own_lineage`
 // is the lineage of `membership`, or of the cluster being joined if `membership` is still empty.
-std::optional<PeerRefusal> refusal_of_peer(const Membership& membership, std::uint64_t own_lineage,
-                                           const Introduction& caller);
+Result<void, PeerRefusal> check_peer(const Membership& membership, std::uint64_t own_lineage,
+                                     const Introduction& caller);
 
 // Says which hosts can reach this process at some peer URLs. `elsewhere` means that the URLs do
 // not seem to point to this process, which is also the result behind NAT.

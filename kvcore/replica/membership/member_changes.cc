@@ -36,10 +36,10 @@ bool is_started(const Member& member) {
 
 }  // namespace
 
-std::optional<Refusal> MemberChanges::propose(const MemberChange& change, std::string payload,
-                                              Instant now) {
+api::Reply<void> MemberChanges::propose(const MemberChange& change, std::string payload,
+                                        Instant now) {
   CONCLAVE_CHECK(core_.leads(), "only the leader judges a change of the members");
-  if (const auto refusal = refusal_of(change, now)) return refusal;
+  if (auto allowed = check(change, now); !allowed) return allowed;
   // A leader that removed itself could die before it has told the others that the change is
   // committed. So it hands over first, and the change is proposed again to the next leader.
   if (change.kind() == MemberChange::REMOVE && change.member().id() == core_.options.self.id &&
@@ -55,7 +55,7 @@ std::optional<Refusal> MemberChanges::propose(const MemberChange& change, std::s
   config.context = std::move(payload);
   CONCLAVE_CHECK(!config.enters_joint(), "a change concerns one member");
   const auto proposed = core_.raft.propose_config_change(config);
-  if (proposed) return std::nullopt;
+  if (proposed) return {};
   switch (proposed.error()) {
     case raft::Refusal::change_in_progress:
       // A new leader first commits what it inherited.
@@ -84,7 +84,7 @@ void MemberChanges::may_remove(raft::NodeId member) {
   if (notice != notices_.end()) notice->second.is_answered = true;
 }
 
-std::optional<Refusal> MemberChanges::refusal_of(const MemberChange& change, Instant now) const {
+api::Reply<void> MemberChanges::check(const MemberChange& change, Instant now) const {
   const etcdserverpb::Member& named = change.member();
   const Membership& membership = core_.state.membership();
   const bool adds = change.kind() == MemberChange::ADD;
@@ -93,16 +93,16 @@ std::optional<Refusal> MemberChanges::refusal_of(const MemberChange& change, Ins
   for (const std::string& url : named.peerurls()) {
     if (membership.has_peer_url(url, named.id())) return Refusal::member_urls_taken;
   }
-  if (adds) return refuse_addition(named, now);
-  if (change.kind() == MemberChange::REMOVE) return refuse_removal(*member, now);
-  if (change.kind() == MemberChange::PROMOTE) return refuse_promotion(*member);
-  return std::nullopt;
+  if (adds) return check_addition(named, now);
+  if (change.kind() == MemberChange::REMOVE) return check_removal(*member, now);
+  if (change.kind() == MemberChange::PROMOTE) return check_promotion(*member);
+  return {};
 }
 
 // The rules here and below are etcd's, with one difference: after a removal the other members must
 // be enough for a quorum, even if the removed one is down, since it may only seem to be.
-std::optional<Refusal> MemberChanges::refuse_addition(const etcdserverpb::Member& member,
-                                                      Instant now) const {
+api::Reply<void> MemberChanges::check_addition(const etcdserverpb::Member& member,
+                                               Instant now) const {
   const raft::ConfigState& config = core_.state.membership().config();
   if (core_.options.strict_reconfig_check) {
     // The new member may never start, so the others must be enough for the new quorum. A single
@@ -114,16 +114,16 @@ std::optional<Refusal> MemberChanges::refuse_addition(const etcdserverpb::Member
     if (config.voters.size() > 1 && voters_steady(now) < quorum_after) return Refusal::unhealthy;
   }
   // The operator has asked for a voter, so the limit for learners does not apply.
-  if (has_late_vote(member.id())) return std::nullopt;
+  if (has_late_vote(member.id())) return {};
   if (member.islearner() && config.learners.size() >= core_.options.max_learners) {
     return Refusal::too_many_learners;
   }
-  return std::nullopt;
+  return {};
 }
 
-std::optional<Refusal> MemberChanges::refuse_removal(const Member& member, Instant now) const {
+api::Reply<void> MemberChanges::check_removal(const Member& member, Instant now) const {
   const raft::ConfigState& config = core_.state.membership().config();
-  if (!core_.options.strict_reconfig_check || !config.is_voter(member.id)) return std::nullopt;
+  if (!core_.options.strict_reconfig_check || !config.is_voter(member.id)) return {};
   if (config.voters.size() == 1) return Refusal::not_enough_started;
   const std::size_t quorum_after = (config.voters.size() - 1) / 2 + 1;
   if (voters_started() - (is_started(member) ? 1 : 0) < quorum_after) {
@@ -134,10 +134,10 @@ std::optional<Refusal> MemberChanges::refuse_removal(const Member& member, Insta
       is_there(member.id, now)
           ? voters_steady(now) - (is_steady(member.id, now) ? 1 : 0)
           : count_voters([&](const Member& voter) { return is_there(voter.id, now); });
-  return others < quorum_after ? std::optional(Refusal::unhealthy) : std::nullopt;
+  return others < quorum_after ? Refusal::unhealthy : api::Reply<void>();
 }
 
-std::optional<Refusal> MemberChanges::refuse_promotion(const Member& member) const {
+api::Reply<void> MemberChanges::check_promotion(const Member& member) const {
   if (!member.learner) return Refusal::not_a_learner;
   const auto progress = core_.raft.progress();
   const auto found = progress.find(member.id);
@@ -150,7 +150,7 @@ std::optional<Refusal> MemberChanges::refuse_promotion(const Member& member) con
   if (core_.options.strict_reconfig_check && voters_started() + 1 < quorum_after) {
     return Refusal::not_enough_started;
   }
-  return std::nullopt;
+  return {};
 }
 
 bool MemberChanges::is_there(raft::NodeId member, Instant now) const {
@@ -201,11 +201,11 @@ void MemberChanges::fill(const MemberChange& change, google::protobuf::Message& 
   }
 }
 
-std::optional<Refusal> MemberChanges::move_leader(RequestId id, raft::NodeId to, Instant now) {
+api::Reply<void> MemberChanges::move_leader(RequestId id, raft::NodeId to, Instant now) {
   if (!core_.leads()) return Refusal::not_leader;
   if (!core_.raft.transfer_leadership(to)) return Refusal::bad_transferee;
   moves_.push_back({id, to, now + core_.options.request_timeout});
-  return std::nullopt;
+  return {};
 }
 
 void MemberChanges::answer_moves() {
@@ -215,9 +215,8 @@ void MemberChanges::answer_moves() {
       return false;
     }
     // The transfer has failed if the leader is not `move.to`.
-    core_.answer(move.id, core_.raft.leader() == move.to
-                              ? std::nullopt
-                              : std::optional(Refusal::leader_transfer_timeout));
+    core_.answer(move.id, core_.raft.leader() == move.to ? api::Reply<void>()
+                                                         : Refusal::leader_transfer_timeout);
     return true;
   });
 }

@@ -28,14 +28,14 @@ class MemberChanges {
 
   // Appends a change to the log. Only for the leader. `payload`: the whole proposal. Only one
   // change is in flight at a time, so what is checked here still holds when it is applied.
-  std::optional<api::Refusal> propose(const MemberChange& change, std::string payload, Instant now);
+  api::Reply<void> propose(const MemberChange& change, std::string payload, Instant now);
   // Call this when `member` has replied to its RemovalNotice.
   void may_remove(raft::NodeId member);
   // Fills in the response of the call once the change is applied.
   void fill(const MemberChange& change, google::protobuf::Message& response) const;
 
   // Begins to hand the leadership to `to`; the call is answered when another member leads.
-  std::optional<api::Refusal> move_leader(RequestId id, raft::NodeId to, Instant now);
+  api::Reply<void> move_leader(RequestId id, raft::NodeId to, Instant now);
   void answer_moves();
 
   std::size_t callers() const { return moves_.size(); }
@@ -55,11 +55,10 @@ class MemberChanges {
   };
 
   bool has_had_notice(raft::NodeId member, Instant now);
-  std::optional<api::Refusal> refusal_of(const MemberChange& change, Instant now) const;
-  std::optional<api::Refusal> refuse_addition(const etcdserverpb::Member& member,
-                                              Instant now) const;
-  std::optional<api::Refusal> refuse_removal(const Member& member, Instant now) const;
-  std::optional<api::Refusal> refuse_promotion(const Member& member) const;
+  api::Reply<void> check(const MemberChange& change, Instant now) const;
+  api::Reply<void> check_addition(const etcdserverpb::Member& member, Instant now) const;
+  api::Reply<void> check_removal(const Member& member, Instant now) const;
+  api::Reply<void> check_promotion(const Member& member) const;
   bool is_there(raft::NodeId member, Instant now) const;
   bool is_steady(raft::NodeId member, Instant now) const;
   template <class Fits>

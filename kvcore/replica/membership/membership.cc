@@ -140,7 +140,7 @@ void Membership::set_config(const raft::ConfigState& config) {
   changed();
 }
 
-std::optional<api::Refusal> Membership::apply(const MemberPublish& publish) {
+api::Reply<void> Membership::apply(const MemberPublish& publish) {
   const auto found = members_.find(publish.id());
   if (found == members_.end()) return api::Refusal::member_not_found;
   Member& member = found->second;
@@ -151,7 +151,7 @@ std::optional<api::Refusal> Membership::apply(const MemberPublish& publish) {
   member.name = publish.name();
   member.client_urls = texts(publish.client_urls());
   changed();
-  return std::nullopt;
+  return {};
 }
 
 void Membership::keep_only(const Member& self, std::uint64_t lineage) {

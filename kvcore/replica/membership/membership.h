@@ -86,7 +86,7 @@ class Membership {
   void apply(const MemberChange& change, const raft::ConfigState& config);
   void set_config(const raft::ConfigState& config);
   // Refusal: unhealthy, if the member has another data directory than before.
-  std::optional<api::Refusal> apply(const MemberPublish& publish);
+  api::Reply<void> apply(const MemberPublish& publish);
 
   // Drops all members but `self`, which votes. For a cluster whose other members are lost for good.
   // `lineage` is a next_lineage(), or 0 to keep the present one.

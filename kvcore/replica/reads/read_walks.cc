@@ -153,7 +153,7 @@ std::optional<Answer> ReadWalks::step(Instant now) {
   const bool goes_on = done && !*done;
   queue.turn = chosen->position + (goes_on ? 1 : 0);
   if (goes_on) return std::nullopt;
-  const Answer answer{entry->id, done ? std::nullopt : std::optional(done.error()),
+  const Answer answer{entry->id, done ? api::Reply<void>() : done.error(),
                       done ? entry->byte_count() : 0};
   erase(entry);
   return answer;

@@ -25,7 +25,7 @@ void Reads::read_linearizable(RequestId id, const api::AnyCall& call, Instant no
 void Reads::read_applied(RequestId id, const api::AnyCall& call, Instant now) {
   // Listing all leases needs permissions for each lease's keys, so its walk checks them instead.
   if (core_.state.accounts().enabled() && !std::holds_alternative<api::LeaseLeasesCall>(call)) {
-    if (const auto refusal = callers_.refusal_of(call, now)) return core_.answer(id, refusal);
+    if (auto allowed = callers_.check(call, now); !allowed) return core_.answer(id, allowed);
   }
   const mvcc::Store& store = core_.state.store();
   std::visit(Overloaded{[&](const api::RangeCall& c) {
@@ -63,8 +63,7 @@ void Reads::read_applied(RequestId id, const api::AnyCall& call, Instant now) {
                         [&](const api::AuthenticateCall& c) { passwords_.check(id, c, now); },
                         [&](const auto& c) {
                           if constexpr (requires { reader_.read(c, now); }) {
-                            const api::Reply<void> read = reader_.read(c, now);
-                            core_.answer(id, read ? std::nullopt : std::optional(read.error()));
+                            core_.answer(id, reader_.read(c, now));
                           } else {
                             CONCLAVE_CHECK(false, "a write on the way of a read");
                           }
@@ -78,7 +77,7 @@ void Reads::read_public_status(RequestId id, const api::StatusCall& call, Instan
   // The unknown fields hold the levels of all members, which are not public.
   response.DiscardUnknownFields();
   api::set_server_name(response);
-  core_.answer(id, std::nullopt);
+  core_.answer(id, {});
 }
 
 // Makes the first step of the walk at once. Nearly all walks end with it; only the others get into
@@ -92,7 +91,7 @@ void Reads::walk(RequestId id, Response* response, Begin begin, Instant now) {
     core_.fill_header(response->mutable_header());
     const bool stands = walks_.end_first_step(first, left, walk.byte_count(), done && *done);
     if (!done) return core_.answer(id, done.error());
-    if (stands && *done) return core_.answer({id, std::nullopt, walk.byte_count()});
+    if (stands && *done) return core_.answer({id, {}, walk.byte_count()});
     if (stands) return walks_.add(id, response, std::move(walk), now);
     response->Clear();
   }
@@ -119,10 +118,7 @@ void Reads::walk_leases(RequestId id, const Call& call, Begin begin, Instant now
     if (state.is_changing_leases()) return false;
     if (is_member || !state.accounts().enabled()) return true;
     const auth::Needs needs{{auth::Need::Kind::read_lease, {}, {}, lease}};
-    if (const auto refusal = state.accounts().refusal_of(who, needs, state.lessor())) {
-      return *refusal;
-    }
-    return true;
+    return state.accounts().check(who, needs, state.lessor()).transform([] { return true; });
   };
   const auto begin_with_revision = [this, response = call.response, guard,
                                     begin = std::move(begin)](Instant later) {
@@ -144,7 +140,7 @@ void Reads::complete_write(RequestId id, google::protobuf::Message* response,
   mvcc::WalkBudget left = given;
   const api::Reply<bool> done = walk.step(left);
   slice.take(given.work - left.work, walk.byte_count());
-  if (done && *done && left.bytes > 0) return core_.answer(id, std::nullopt);
+  if (done && *done && left.bytes > 0) return core_.answer(id, {});
   core_.carried_out.insert(id);
   if (!done) return core_.answer(id, done.error());
   walks_.add(id, response, std::move(walk), now);

@@ -87,11 +87,11 @@ void Alarms::list(AlarmType type, AlarmResponse& response) const {
   }
 }
 
-std::optional<Refusal> Alarms::refusal_of(const Proposal& proposal) const {
-  if (none()) return std::nullopt;
+api::Reply<void> Alarms::check(const Proposal& proposal) const {
+  if (none()) return {};
   if (any(etcdserverpb::CORRUPT) && is_client_write(proposal)) return Refusal::corrupt;
   if (any(etcdserverpb::NOSPACE) && adds_data(proposal)) return Refusal::no_space;
-  return std::nullopt;
+  return {};
 }
 
 std::optional<std::string> Alarms::take_write() {

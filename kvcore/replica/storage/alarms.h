@@ -45,7 +45,7 @@ class Alarms {
   // Lists the alarms of one type, or of all (NONE), ordered by type and member.
   void list(etcdserverpb::AlarmType type, etcdserverpb::AlarmResponse& response) const;
 
-  std::optional<api::Refusal> refusal_of(const Proposal& proposal) const;
+  api::Reply<void> check(const Proposal& proposal) const;
 
   // Returns the record to be stored, if the alarms changed since the last call.
   std::optional<std::string> take_write();

@@ -156,7 +156,7 @@ void Checkpoints::defragmented(bool done, std::uint64_t size_bytes,
   size_bytes_ = size_bytes;
   size_in_use_bytes_ = size_in_use_bytes;
   for (const RequestId id : std::exchange(defragmentations_, {})) {
-    core_.answer(id, done ? std::nullopt : std::optional(api::Refusal::not_defragmented));
+    core_.answer(id, done ? api::Reply<void>() : api::Refusal::not_defragmented);
   }
 }
 

@@ -70,7 +70,7 @@ void Compactions::remove_some() {
 void Compactions::answer_removed() {
   std::erase_if(waiting_, [&](const Waiting& waiting) {
     if (!waiting.batch || *waiting.batch > checkpoints_.committed_count()) return false;
-    core_.answer(waiting.id, std::nullopt);
+    core_.answer(waiting.id, {});
     return true;
   });
 }

@@ -57,8 +57,8 @@ void CorruptionChecks::take_hash() {
   const auto own = std::ranges::find(answers, kOwnRequest, &Answer::id);
   if (own == answers.end()) return;
   is_hashing_ = false;
-  checks_.hashed(own->refusal ? HashAnswer{0, HashAnswer::kNoHash, 0}
-                              : HashAnswer{0, response_.compact_revision(), response_.hash()});
+  checks_.hashed(own->reply ? HashAnswer{0, response_.compact_revision(), response_.hash()}
+                            : HashAnswer{0, HashAnswer::kNoHash, 0});
   answers.erase(own);
 }
 

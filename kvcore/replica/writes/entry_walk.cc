@@ -5,10 +5,10 @@
 
 namespace conclave::replica {
 
-EntryWalk::EntryWalk(mvcc::Store& store, const Proposal& proposal,
-                     std::optional<api::Refusal> refusal, std::int64_t cluster_time_ms)
-    : proposal_(&proposal), cluster_time_ms_(cluster_time_ms), refusal_(refusal) {
-  if (refusal_) {
+EntryWalk::EntryWalk(mvcc::Store& store, const Proposal& proposal, api::Reply<void> allowed,
+                     std::int64_t cluster_time_ms)
+    : proposal_(&proposal), cluster_time_ms_(cluster_time_ms), reply_(allowed) {
+  if (!reply_) {
     is_done_ = true;
   } else if (proposal.has_txn()) {
     write_.emplace(store, proposal.txn());
@@ -33,7 +33,7 @@ bool EntryWalk::step_write(mvcc::WriteWalk& write, lease::Lessor& lessor,
                            mvcc::WalkBudget& budget) {
   const auto exists = [&lessor](std::int64_t id) { return lessor.exists(id); };
   const api::Reply<bool> done = write.step(exists, budget);
-  if (!done) refusal_ = done.error();
+  if (!done) reply_ = done.error();
   const std::vector<mvcc::LeaseChange> moved = write.changes().take_lease_changes();
   has_changed_leases_ = has_changed_leases_ || !moved.empty();
   apply_lease_changes(moved, lessor);

@@ -28,15 +28,15 @@ class EntryWalk {
     return proposal.has_lease_revoke() || proposal.has_lease_expire();
   }
 
-  // If `refusal` is set, the walk changes nothing. `cluster_time_ms` is the time at which the entry
-  // is applied, and decides which leases have expired.
-  EntryWalk(mvcc::Store& store, const Proposal& proposal, std::optional<api::Refusal> refusal,
+  // If `allowed` is a refusal, the walk changes nothing. `cluster_time_ms` is the time at which the
+  // entry is applied, and decides which leases have expired.
+  EntryWalk(mvcc::Store& store, const Proposal& proposal, api::Reply<void> allowed,
             std::int64_t cluster_time_ms);
 
   // Does as much as the budget allows, and returns whether the walk is done.
   bool step(lease::Lessor& lessor, mvcc::WalkBudget& budget);
 
-  const std::optional<api::Refusal>& refusal() const { return refusal_; }
+  api::Reply<void> reply() const { return reply_; }
   // Whether the entry is a transaction that was not refused before its first step.
   bool runs_transaction() const { return write_ && proposal_->has_txn(); }
   // Whether keys have been attached to leases or detached from them.
@@ -55,7 +55,7 @@ class EntryWalk {
 
   const Proposal* proposal_;
   std::int64_t cluster_time_ms_;
-  std::optional<api::Refusal> refusal_;
+  api::Reply<void> reply_;
   std::optional<mvcc::WriteWalk> write_;    // set for a delete or a transaction
   std::optional<mvcc::Changes> deletions_;  // deletes the keys of revoked or expired leases
   std::size_t next_lease_ = 0;

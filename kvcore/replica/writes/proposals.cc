@@ -28,11 +28,11 @@ bool changes_admission(const Proposal& proposal) {
 
 }  // namespace
 
-std::optional<Refusal> Proposals::propose(RequestId id, google::protobuf::Message* response,
-                                          Proposal& proposal, Instant now,
-                                          std::optional<Instant> deadline) {
+api::Reply<void> Proposals::propose(RequestId id, google::protobuf::Message* response,
+                                    Proposal& proposal, Instant now,
+                                    std::optional<Instant> deadline) {
   if (proposal.ByteSizeLong() > core_.options.max_request_bytes) return Refusal::request_too_large;
-  if (auto refusal = core_.state.alarms().refusal_of(proposal)) return refusal;
+  if (auto allowed = core_.state.alarms().check(proposal); !allowed) return allowed;
   const Instant until = deadline.value_or(now + core_.options.request_timeout);
   return send({id, response, proposal, until}, now);
 }
@@ -42,9 +42,7 @@ std::optional<Refusal> Proposals::propose(RequestId id, google::protobuf::Messag
 std::optional<std::uint64_t> Proposals::propose_own(Proposal proposal, Instant now) {
   const std::uint64_t sequence = next_sequence_;
   proposal.set_by_member(cluster_level(core_.state) >= kAccountsLevel);
-  if (send({0, nullptr, proposal, now + core_.options.request_timeout}, now)) {
-    return std::nullopt;
-  }
+  if (!send({0, nullptr, proposal, now + core_.options.request_timeout}, now)) return std::nullopt;
   return sequence;
 }
 
@@ -52,7 +50,7 @@ void Proposals::await(std::uint64_t sequence, RequestId id, Instant now) {
   pending_.add(sequence, {id, nullptr, now + core_.options.request_timeout, core_.raft.term(), {}});
 }
 
-std::optional<Refusal> Proposals::refuse_for_growth() const {
+api::Reply<void> Proposals::check_growth() const {
   const std::uint64_t bytes_max = core_.options.max_uncommitted_bytes;
   if (core_.state.store().uncommitted_growth_bytes() >= bytes_max) {
     return Refusal::too_many_requests;
@@ -60,7 +58,7 @@ std::optional<Refusal> Proposals::refuse_for_growth() const {
   // Entries that change nothing take no room in a batch for the store, but stay in the log until a
   // batch has committed their index.
   if (core_.raft.log().payload_bytes() >= 2 * bytes_max) return Refusal::too_many_requests;
-  return std::nullopt;
+  return {};
 }
 
 // Waiting helps only if the log holds committed entries, since the store frees no others. If
@@ -68,7 +66,7 @@ std::optional<Refusal> Proposals::refuse_for_growth() const {
 // or replace them.
 bool Proposals::must_wait_for_store() const {
   const raft::Log& log = core_.raft.log();
-  return refuse_for_growth() && log.committed() > log.compacted().index;
+  return !check_growth() && log.committed() > log.compacted().index;
 }
 
 void Proposals::begin_to_lead() {
@@ -78,12 +76,12 @@ void Proposals::begin_to_lead() {
 
 // Appends the write to the log if this member leads. Otherwise forwards it to the leader or, while
 // there is none, parks it.
-std::optional<Refusal> Proposals::send(Write write, Instant now) {
+api::Reply<void> Proposals::send(Write write, Instant now) {
   const WriteCosts::Cost cost = costs_.of(write.proposal);
-  if (const auto refusal = costs_.refusal_of(cost)) return refusal;
+  if (auto allowed = costs_.check(cost); !allowed) return allowed;
   if (write.response != nullptr && !costs_.admits(cost.work, pending_.work())) {
     delay(write, cost.work);
-    return std::nullopt;
+    return {};
   }
   const std::uint64_t sequence = next_sequence_++;
   write.proposal.set_version(format_version(write.proposal.level()));
@@ -92,28 +90,27 @@ std::optional<Refusal> Proposals::send(Write write, Instant now) {
   write.proposal.set_sequence(sequence);
   PendingCalls::Pending pending{write.id, write.response, write.deadline, core_.raft.term(), {}};
   pending.work = cost.work;
-  std::optional<Refusal> refusal = Refusal::no_leader;
+  api::Reply<void> sent = Refusal::no_leader;
   std::string payload;
   if (core_.leads()) {
-    refusal = append(write.proposal, cost, payload, now);
+    sent = append(write.proposal, cost, payload, now);
   } else {
     payload = write.proposal.SerializeAsString();
     if (core_.may_send()) {
       forward(sequence, payload);
-      refusal = std::nullopt;
+      sent = {};
     }
   }
-  if (refusal && (*refusal != Refusal::no_leader || write.response == nullptr)) return refusal;
-  if (write.response == nullptr) return std::nullopt;
+  if (write.response == nullptr || (!sent && sent != Refusal::no_leader)) return sent;
   // In a cluster of one, no entry can be lost, so the payload is not kept.
   if (core_.is_grouped()) pending.proposal = std::move(payload);
-  if (refusal) {
-    if (pending.proposal.empty()) return refusal;
+  if (!sent) {
+    if (pending.proposal.empty()) return sent;
     park(std::move(pending));
   } else {
     pending_.add(sequence, std::move(pending));
   }
-  return std::nullopt;
+  return {};
 }
 
 void Proposals::delay(const Write& write, std::size_t work) {
@@ -127,7 +124,7 @@ void Proposals::delay(const Write& write, std::size_t work) {
 void Proposals::send_admitted(Instant now) {
   if (!core_.may_send()) return;
   const auto is_admitted = [this](const PendingCalls::Pending& call) {
-    return !refuse_for_growth() && costs_.admits(call.work, pending_.work());
+    return check_growth() && costs_.admits(call.work, pending_.work());
   };
   for (PendingCalls* queue : {&delayed_long_, &delayed_}) {
     while (const auto call = queue->take_oldest_if(is_admitted)) send_kept(*call, now);
@@ -138,8 +135,8 @@ void Proposals::send_kept(const PendingCalls::Pending& call, Instant now) {
   Proposal proposal;
   const bool readable = parse_proposal(call.proposal, proposal);
   CONCLAVE_CHECK(readable, "a proposal of this member's own");
-  const auto refusal = send({call.id, call.response, proposal, call.deadline}, now);
-  if (refusal) core_.answer(call.id, refusal);
+  const auto sent = send({call.id, call.response, proposal, call.deadline}, now);
+  if (!sent) core_.answer(call.id, sent);
 }
 
 void Proposals::forward(std::uint64_t sequence, std::string proposal) {
@@ -150,16 +147,16 @@ void Proposals::forward(std::uint64_t sequence, std::string proposal) {
 
 // Sets `payload` to the entry's bytes, which the caller keeps, to propose them again if the entry
 // is lost.
-std::optional<Refusal> Proposals::append(Proposal& proposal, const WriteCosts::Cost& cost,
-                                         std::string& payload, Instant now) {
-  if (const auto refusal = costs_.refuse_for_memory(cost)) return refusal;
+api::Reply<void> Proposals::append(Proposal& proposal, const WriteCosts::Cost& cost,
+                                   std::string& payload, Instant now) {
+  if (auto allowed = costs_.check_memory(cost); !allowed) return allowed;
   core_.clock.advance(now);
   proposal.set_cluster_time_ms(core_.clock.now_ms());
   payload = proposal.SerializeAsString();
   append_lone(/*has_company=*/true);
   if (proposal.has_member_change()) {
     // The leader checks permissions here: the follower may not know yet that authentication is on.
-    if (const auto refusal = core_.state.refuse_for_permissions(proposal)) return refusal;
+    if (auto allowed = core_.state.check_permissions(proposal); !allowed) return allowed;
     return members_.propose(proposal.member_change(), payload, now);
   }
   if (proposal.has_txn() && payload.size() <= kTurnBytesMax && cost.copied_bytes == 0) {
@@ -167,7 +164,7 @@ std::optional<Refusal> Proposals::append(Proposal& proposal, const WriteCosts::C
     if (const std::string* key = released_by(proposal.txn())) group_commit_.note_release(*key);
     if (waits) {
       lone_ = Lone{payload, core_.raft.term(), now + core_.options.group_commit_window};
-      return std::nullopt;
+      return {};
     }
   }
   std::vector<std::string> payloads;
@@ -178,7 +175,7 @@ std::optional<Refusal> Proposals::append(Proposal& proposal, const WriteCosts::C
   }
   if (changes_admission(proposal)) core_.raft.withhold_offers();
   costs_.appended(cost);
-  return std::nullopt;
+  return {};
 }
 
 bool Proposals::is_log_idle() const {
@@ -250,16 +247,17 @@ void Proposals::receive(raft::NodeId from, Forward forward, Instant now) {
       proposal.member() != from || proposal.request_case() == Proposal::REQUEST_NOT_SET) {
     return refuse(Refusal::corrupt);
   }
-  if (const auto refusal = core_.state.alarms().refusal_of(proposal)) return refuse(*refusal);
+  const api::Reply<void> no_alarm = core_.state.alarms().check(proposal);
+  if (!no_alarm) return refuse(no_alarm.error());
   // Only client writes are throttled. Members' own proposals are few, and leases depend on them.
   if (is_client_write(proposal)) {
-    if (const auto refusal = refuse_for_growth()) return refuse(*refusal);
+    if (auto fits = check_growth(); !fits) return refuse(fits.error());
   }
   // Check the cost again, since the follower could not know the values in other members' entries.
   const WriteCosts::Cost cost = costs_.of(proposal);
-  if (const auto refusal = costs_.refusal_of(cost)) return refuse(*refusal);
+  if (auto fits = costs_.check(cost); !fits) return refuse(fits.error());
   std::string payload;
-  if (const auto refusal = append(proposal, cost, payload, now)) refuse(*refusal);
+  if (auto appended = append(proposal, cost, payload, now); !appended) refuse(appended.error());
 }
 
 void Proposals::receive(const ForwardRefused& refused) {

@@ -24,12 +24,11 @@ class Proposals {
         costs_(core, std::move(has_room)),
         group_commit_(core.options.group_commit_window) {}
 
-  // Returns a refusal, or nothing; then the caller `id` is answered later, normally when the entry
-  // is applied. At `deadline` it is refused as a timeout; by default that is
-  // Options::request_timeout from now. Numbers and encodes `proposal`, but does not keep it.
-  std::optional<api::Refusal> propose(RequestId id, google::protobuf::Message* response,
-                                      Proposal& proposal, Instant now,
-                                      std::optional<Instant> deadline = std::nullopt);
+  // If this succeeds, the caller `id` is answered later, normally when the entry is applied. At
+  // `deadline` it is refused as a timeout; by default that is Options::request_timeout from now.
+  // Numbers and encodes `proposal`, but does not keep it.
+  api::Reply<void> propose(RequestId id, google::protobuf::Message* response, Proposal& proposal,
+                           Instant now, std::optional<Instant> deadline = std::nullopt);
   // Proposes something that this member decided by itself; no caller waits. Returns the sequence
   // number of the entry, or nothing if it was refused.
   std::optional<std::uint64_t> propose_own(Proposal proposal, Instant now);
@@ -38,8 +37,8 @@ class Proposals {
   void await(std::uint64_t sequence, RequestId id, Instant now);
   // The sequence number that the next proposal will get.
   std::uint64_t next_sequence() const { return next_sequence_; }
-  // Returns a refusal if uncommitted writes or the log take too much memory for more entries.
-  std::optional<api::Refusal> refuse_for_growth() const;
+  // Refuses if uncommitted writes or the log take too much memory for more entries.
+  api::Reply<void> check_growth() const;
   // Whether a follower must take no entries until its store has caught up.
   bool must_wait_for_store() const;
 
@@ -108,9 +107,9 @@ class Proposals {
     std::optional<Instant> due;  // nullopt if it waits only for a leadership transfer to end
   };
 
-  std::optional<api::Refusal> send(Write write, Instant now);
-  std::optional<api::Refusal> append(Proposal& proposal, const WriteCosts::Cost& cost,
-                                     std::string& payload, Instant now);
+  api::Reply<void> send(Write write, Instant now);
+  api::Reply<void> append(Proposal& proposal, const WriteCosts::Cost& cost, std::string& payload,
+                          Instant now);
   bool is_log_idle() const;
   void append_lone(bool has_company);
   void delay(const Write& write, std::size_t work);

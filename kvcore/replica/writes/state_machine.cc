@@ -124,7 +124,7 @@ bool StateMachine::prepare(const Proposal& proposal, mvcc::WalkBudget& budget) {
   }
   // Permissions and alarms are checked once, against the state before the entry.
   EntryWalk& walk = walk_ ? *walk_
-                          : walk_.emplace(*store_, proposal, refusal_of(proposal),
+                          : walk_.emplace(*store_, proposal, check(proposal),
                                           std::max(cluster_time_ms_, proposal.cluster_time_ms()));
   return walk.step(lessor_, budget);
 }
@@ -192,7 +192,7 @@ void StateMachine::skip_revisions(std::int64_t count) {
 Result<StateMachine::Outcome> StateMachine::apply_request(const Proposal& proposal,
                                                           google::protobuf::Message* response) {
   if (EntryWalk::is_needed_for(proposal)) return finish_walk(proposal, response);
-  if (const auto refusal = refusal_of(proposal)) return Outcome{refusal};
+  if (auto allowed = check(proposal); !allowed) return Outcome{allowed};
   if (concerns_accounts(proposal)) return apply_to_accounts(proposal, response);
   if (proposal.revision_bump() > 0) {
     skip_revisions(proposal.revision_bump());
@@ -226,21 +226,21 @@ Result<StateMachine::Outcome> StateMachine::apply_request(const Proposal& propos
                                         applied_index_ + 1)};
 }
 
-std::optional<api::Refusal> StateMachine::refusal_of(const Proposal& proposal) const {
+api::Reply<void> StateMachine::check(const Proposal& proposal) const {
   if (accounts_.enabled()) {
-    if (const auto refusal = refuse_for_permissions(proposal)) return refusal;
+    if (auto allowed = check_permissions(proposal); !allowed) return allowed;
   }
-  return alarms_.refusal_of(proposal);
+  return alarms_.check(proposal);
 }
 
 // The member that proposed the entry may not have known yet that authentication is on. Then the
 // entry names no user, and is refused.
-std::optional<api::Refusal> StateMachine::refuse_for_permissions(const Proposal& proposal) const {
-  if (proposal.by_member()) return std::nullopt;
+api::Reply<void> StateMachine::check_permissions(const Proposal& proposal) const {
+  if (proposal.by_member()) return {};
   const std::optional<api::AnyCall> call = call_of(proposal);
-  if (!call) return std::nullopt;
+  if (!call) return {};
   const auth::Caller caller{proposal.caller().user(), proposal.caller().revision()};
-  return accounts_.refusal_of(caller, auth::needs_of(*call), lessor_);
+  return accounts_.check(caller, auth::needs_of(*call), lessor_);
 }
 
 // Returns the token in the response.
@@ -286,9 +286,9 @@ StateMachine::Outcome StateMachine::finish_walk(const Proposal& proposal,
   CONCLAVE_CHECK(walk_, "prepare() has begun the walk");
   EntryWalk& walk = *walk_;
   Outcome outcome;
-  outcome.refusal = walk.refusal();
+  outcome.reply = walk.reply();
   if (walk.runs_transaction()) ++totals_.transactions;
-  if (!outcome.refusal) {
+  if (outcome.reply) {
     outcome.events = walk.publish();
     for (const mvcc::SharedEvents& events : outcome.events) add_to_totals(*events);
     if (EntryWalk::ends_leases(proposal)) {
@@ -306,7 +306,7 @@ void StateMachine::end_leases(const Proposal& proposal, google::protobuf::Messag
   if (proposal.has_lease_expire()) {
     totals_.expired_leases += lessor_.expire(expiring_leases(proposal), cluster_time_ms_).size();
   } else if (const auto revoked = lessor_.revoke(proposal.lease_revoke().id()); !revoked) {
-    outcome.refusal = revoked.error();
+    outcome.reply = revoked.error();
   } else if (response != nullptr) {
     auto* answer = static_cast<etcdserverpb::LeaseRevokeResponse*>(response);
     answer->mutable_header()->set_revision(store_->current_revision());
@@ -338,7 +338,7 @@ StateMachine::Outcome StateMachine::apply_alarm_change(const AlarmChange& change
   auto* answer = static_cast<etcdserverpb::AlarmResponse*>(response);
   alarms_.apply(change, answer);
   const bool raises = change.request().action() == etcdserverpb::AlarmRequest::ACTIVATE;
-  if (change.by_quota() && raises) outcome.refusal = api::Refusal::no_space;
+  if (change.by_quota() && raises) outcome.reply = api::Refusal::no_space;
   if (answer != nullptr) answer->mutable_header()->set_revision(store_->current_revision());
   return outcome;
 }

@@ -36,7 +36,7 @@ class StateMachine {
  public:
   // The effects of one entry, besides the response.
   struct Outcome {
-    std::optional<api::Refusal> refusal{};
+    api::Reply<void> reply{};
     std::vector<mvcc::SharedEvents> events{};  // in the order of revisions
     std::vector<lease::Renewed> renewed{};     // of a lease_renew, in the order of its ids
     // Set if the response still lacks records. It refers to the proposal and the response.
@@ -68,8 +68,8 @@ class StateMachine {
   // failed.
   Result<Outcome> apply(const raft::Entry& entry, const Proposal& proposal,
                         google::protobuf::Message* response);
-  // Returns a refusal if the proposal's user lacks a permission. apply() also makes this check.
-  std::optional<api::Refusal> refuse_for_permissions(const Proposal& proposal) const;
+  // Refuses a proposal whose user lacks a permission. apply() also makes this check.
+  api::Reply<void> check_permissions(const Proposal& proposal) const;
   // Applies an entry of kind config_change. `config`: raft's configuration after it. `change`: the
   // operator's request, or null if it was refused.
   void apply_config(const raft::Entry& entry, const raft::ConfigState& config,
@@ -126,7 +126,7 @@ class StateMachine {
   Outcome apply_to_accounts(const Proposal& proposal, google::protobuf::Message* response);
   api::Reply<void> log_in(const Login& login, google::protobuf::Message* response);
 
-  std::optional<api::Refusal> refusal_of(const Proposal& proposal) const;
+  api::Reply<void> check(const Proposal& proposal) const;
   Outcome apply_put(const etcdserverpb::PutRequest& request, google::protobuf::Message* response);
   Outcome finish_walk(const Proposal& proposal, google::protobuf::Message* response);
   void end_leases(const Proposal& proposal, google::protobuf::Message* response, Outcome& outcome);

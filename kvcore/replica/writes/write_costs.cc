@@ -149,20 +149,20 @@ bool WriteCosts::admits(std::size_t work, std::size_t in_flight) const {
          core_.state.store().uncommitted_growth_bytes() <= core_.options.max_uncommitted_bytes / 4;
 }
 
-std::optional<api::Refusal> WriteCosts::refusal_of(const Cost& cost) const {
-  if (cost.copied_bytes == 0) return std::nullopt;
+api::Reply<void> WriteCosts::check(const Cost& cost) const {
+  if (cost.copied_bytes == 0) return {};
   const Options& options = core_.options;
   if (cost.copied_bytes / 2 > std::max(options.max_uncommitted_bytes, options.max_request_bytes)) {
     return api::Refusal::request_too_large;
   }
-  return has_room_(cost.copied_bytes) ? std::nullopt : std::optional(api::Refusal::no_space);
+  return has_room_(cost.copied_bytes) ? api::Reply<void>() : api::Refusal::no_space;
 }
 
 // As with other writes, the write that crosses the limit is still accepted.
-std::optional<api::Refusal> WriteCosts::refuse_for_memory(const Cost& cost) const {
-  if (cost.copied_bytes == 0) return std::nullopt;
+api::Reply<void> WriteCosts::check_memory(const Cost& cost) const {
+  if (cost.copied_bytes == 0) return {};
   const std::uint64_t ahead = copies_in_flight() + core_.state.store().uncommitted_growth_bytes();
-  if (ahead < core_.options.max_uncommitted_bytes) return std::nullopt;
+  if (ahead < core_.options.max_uncommitted_bytes) return {};
   return api::Refusal::too_many_requests;
 }
 

@@ -35,11 +35,11 @@ class WriteCosts {
   // member has at most one long entry in flight, which limits the delay for other clients.
   bool admits(std::size_t work, std::size_t in_flight) const;
   // Returns request_too_large or no_space if the write would copy too many bytes.
-  std::optional<api::Refusal> refusal_of(const Cost& cost) const;
+  api::Reply<void> check(const Cost& cost) const;
 
   // Returns too_many_requests if pending writes leave no memory for the values that this write
   // would copy. Only the Raft leader calls this.
-  std::optional<api::Refusal> refuse_for_memory(const Cost& cost) const;
+  api::Reply<void> check_memory(const Cost& cost) const;
   // Records the cost of the entry that was just appended to the log.
   void appended(const Cost& cost);
   // Returns the bytes that this leader's appended but unapplied entries will copy.

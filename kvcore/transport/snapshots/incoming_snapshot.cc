@@ -33,7 +33,8 @@ class IncomingSnapshot final : public std::enable_shared_from_this<IncomingSnaps
   void on_called(bool ok) {
     if (!ok) return;
     await_snapshots(reception_);
-    if (const auto refusal = check_caller(context_, reception_, hello_)) return fail(*refusal);
+    const auto accepted = check_caller(context_, reception_, hello_);
+    if (!accepted) return fail(accepted.error());
     pass_ = admit_peer(context_.auth_context(), reception_.options.tls,
                        [this] { context_.TryCancel(); });
     auto sink = reception_.events.snapshot_begins(hello_.from);

@@ -56,14 +56,14 @@ bool CopiedCluster::admits(raft::NodeId from, raft::NodeId to) {
   Machine& called = machines.at(to);
   const auto lineage =
       caller.states_lineage && called.states_lineage ? caller.lineage : called.lineage;
-  const auto refusal = replica::refusal_of_peer(at(to).state().membership(), called.lineage,
-                                                {caller.member, caller.data_incarnation, lineage});
-  if (!refusal) called.callers[caller.member] = from;
-  if (refusal && refusal->is_final && runs(from)) {
-    at(from).dismiss(called.member, refusal->reason,
-                     refusal->is_given_up ? called.data_incarnation : 0);
+  const auto checked = replica::check_peer(at(to).state().membership(), called.lineage,
+                                           {caller.member, caller.data_incarnation, lineage});
+  if (checked) called.callers[caller.member] = from;
+  if (!checked && checked.error().is_final && runs(from)) {
+    at(from).dismiss(called.member, checked.error().reason,
+                     checked.error().is_given_up ? called.data_incarnation : 0);
   }
-  return !refusal;
+  return checked.has_value();
 }
 
 void CopiedCluster::start(raft::NodeId id) {
@@ -130,7 +130,7 @@ void CopiedCluster::step(raft::NodeId id) {
     }
     for (auto& snapshot : output.snapshots) send_snapshot(id, std::move(snapshot));
     for (const replica::Answer& answer : output.answers)
-      *calls_.at(answer.id - 1) = !answer.refusal;
+      *calls_.at(answer.id - 1) = answer.reply.has_value();
   }
 }
 

@@ -29,7 +29,7 @@ void expect_no_answers(Stage& stage, SimNode& node) {
   // This member alone would check the client's right to this call.
   EXPECT_EQ((stage.call<pb::DefragmentRequest, pb::DefragmentResponse>(node, {}).refusal),
             api::Refusal::no_leader);
-  EXPECT_TRUE(node.replica()->refuse_watches());
+  EXPECT_FALSE(node.replica()->check_serves_watches());
   EXPECT_TRUE(node.replica()->needs_credentials());
   EXPECT_FALSE(node.replica()->may_serve());
 }
@@ -37,7 +37,7 @@ void expect_no_answers(Stage& stage, SimNode& node) {
 void expect_answers_soon(Stage& stage, SimNode& node) {
   ASSERT_TRUE(stage.run_until([&] { return node.replica()->may_serve(); }));
   EXPECT_EQ(get_serializable(stage, node).response.kvs_size(), 1);
-  EXPECT_FALSE(node.replica()->refuse_watches());
+  EXPECT_TRUE(node.replica()->check_serves_watches());
   EXPECT_FALSE(node.replica()->needs_credentials());
   EXPECT_EQ(stage.violations(), "");
 }
@@ -89,7 +89,7 @@ TEST(EmptyStore, AFounderAnswersNoLinearizableReadBeforeItServes) {
 
   for (SimNode* each : stage.cluster().nodes()) each->hang_log(false);
   ASSERT_TRUE((stage.call<pb::RangeRequest, pb::RangeResponse>(node, request).ok));
-  EXPECT_FALSE(node.replica()->refuse_watches());
+  EXPECT_TRUE(node.replica()->check_serves_watches());
   EXPECT_TRUE(get_serializable(stage, node).ok);
   EXPECT_EQ(stage.violations(), "");
 }

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "tests/support/pretend_to_hash.h"
+#include "tests/support/refusals.h"
 
 namespace conclave::test {
 
@@ -98,7 +99,7 @@ void SimulatedMember::keep(replica::Output output) {
   for (const replica::Answer& answer : output.answers) {
     const auto waiting = waiting_.extract(answer.id);
     CONCLAVE_CHECK(!waiting.empty(), "an answer to a request that does not wait");
-    waiting.mapped()(answer.refusal);
+    waiting.mapped()(test::refusal_in(answer.reply));
   }
   snapshots_handed_out_ += output.snapshots.size();
   for (auto& delivery : output.deliveries) deliveries_.push_back(std::move(delivery));

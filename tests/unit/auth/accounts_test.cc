@@ -8,6 +8,7 @@
 #include "conclave/auth/record.pb.h"
 
 #include "tests/support/message_text.h"
+#include "tests/support/refusals.h"
 
 namespace conclave::auth {
 namespace {
@@ -26,8 +27,7 @@ class AccountsTest : public ::testing::Test {
   // The refusal, or nothing if the change was made.
   template <class Request>
   std::optional<Refusal> change(const std::string& text = "") {
-    const api::Reply<void> changed = accounts_.apply(parse<Request>(text));
-    return changed ? std::nullopt : std::optional(changed.error());
+    return test::refusal_in(accounts_.apply(parse<Request>(text)));
   }
   void enable() {
     EXPECT_EQ(change<AuthUserAddRequest>("name: 'root' hashedPassword: 'r'"), std::nullopt);
@@ -38,7 +38,7 @@ class AccountsTest : public ::testing::Test {
     EXPECT_EQ(change<AuthEnableRequest>(), std::nullopt);
   }
   std::optional<Refusal> refusal(const Caller& caller, const Need& need) const {
-    return accounts_.refusal_of(caller, {need}, lessor_);
+    return test::refusal_in(accounts_.check(caller, {need}, lessor_));
   }
   Caller now(const std::string& user) const { return {user, accounts_.revision()}; }
 
@@ -127,7 +127,7 @@ TEST_F(AccountsTest, TheStoredFormHoldsEverything) {
   Accounts restored;
   ASSERT_TRUE(restored.restore(*stored));
   EXPECT_EQ(restored.encode(), *stored);
-  EXPECT_EQ(restored.refusal_of(now("ann"), {kReadA}, lessor_), std::nullopt);
+  EXPECT_TRUE(restored.check(now("ann"), {kReadA}, lessor_));
   EXPECT_EQ(restored.password_hash("np").error(), Refusal::no_password_user);
   EXPECT_EQ(*restored.password_hash("ann"), "a");
   EXPECT_EQ(restored.restore("\xff").error().code, Errc::corrupt);

@@ -53,10 +53,10 @@ struct World {
   bool allows(const api::AnyCall& call) const { return allows(needs_of(call)); }
   bool allows(const Needs& needs) const {
     const Caller user{"user", accounts.revision()};
-    const auto refusal = accounts.refusal_of(user, needs, lessor);
-    EXPECT_TRUE(!refusal || *refusal == api::Refusal::permission_denied);
-    EXPECT_EQ(accounts.refusal_of({"root", accounts.revision()}, needs, lessor), std::nullopt);
-    return !refusal;
+    const auto allowed = accounts.check(user, needs, lessor);
+    EXPECT_TRUE(allowed || allowed == api::Refusal::permission_denied);
+    EXPECT_TRUE(accounts.check({"root", accounts.revision()}, needs, lessor));
+    return allowed.has_value();
   }
 
   Accounts accounts;

@@ -23,7 +23,7 @@ using front::Fields;
 class IdleNode final : public front::RequestHandler {
  public:
   void submit(const api::AnyCall&, Done done) override {
-    soon([done = std::move(done)] { done(std::nullopt); });
+    soon([done = std::move(done)] { done({}); });
   }
   void snapshot(const api::Credentials*,
                 std::function<void(std::shared_ptr<front::SnapshotPieces>)> opened) override {

@@ -12,6 +12,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/fresh_directory.h"
+#include "tests/support/refusals.h"
 #include "tests/support/simulated/simulated_disk.h"
 
 namespace conclave::server {
@@ -108,7 +109,7 @@ class CoreThreadTest : public testing::Test {
     etcdserverpb::PutResponse response;
     std::promise<std::optional<Refusal>> answer;
     core_->submit(api::PutCall{{&request, &response}},
-                  [&](auto refusal) { answer.set_value(refusal); });
+                  [&](auto outcome) { answer.set_value(test::refusal_in(outcome)); });
     return answer.get_future().get();
   }
 
@@ -156,7 +157,7 @@ TEST_F(CoreThreadTest, ACallThatIsAbandonedInTheStepOfItsSubmissionEnds) {
   std::promise<std::optional<Refusal>> answer;
   core_->submit(api::LeaseGrantCall{{&grant, &granted}}, [&](auto) {
     core_->submit(api::LockCall{{&lock, &locked}},
-                  [&](auto refusal) { answer.set_value(refusal); });
+                  [&](auto outcome) { answer.set_value(test::refusal_in(outcome)); });
     core_->abandon(&locked, [] {});
   });
   EXPECT_NE(answer.get_future().get(), std::nullopt);
@@ -324,7 +325,7 @@ TEST_F(CoreThreadTest, ADiskThatHangsUnderALonePutHoldsUpNoRead) {
     const auto read = std::make_shared<std::promise<std::optional<Refusal>>>();
     front.arrive([&, read] {
       core_->submit(api::RangeCall{{&request, &response}},
-                    [read](auto refusal) { read->set_value(refusal); });
+                    [read](auto outcome) { read->set_value(test::refusal_in(outcome)); });
     });
     auto answer = read->get_future();
     const bool answered = answer.wait_for(std::chrono::seconds(20)) == std::future_status::ready;

@@ -10,6 +10,7 @@
 #include "conclave/node/node.h"
 
 #include "tests/support/process.h"
+#include "tests/support/refusals.h"
 
 namespace conclave::server {
 namespace {
@@ -38,7 +39,7 @@ TEST(GrowingNodeTest, AMemberAloneListensOnceAnotherIsAdded) {
   etcdserverpb::MemberAddResponse response;
   std::promise<std::optional<Refusal>> added;
   (*a)->submit(api::MemberAddCall{{&request, &response}},
-               [&added](auto refusal) { added.set_value(refusal); });
+               [&added](auto outcome) { added.set_value(test::refusal_in(outcome)); });
   ASSERT_EQ(added.get_future().get(), std::nullopt);
 
   second.joins = true;

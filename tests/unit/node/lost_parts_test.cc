@@ -40,7 +40,7 @@ bool carries_out(Node& node, const Request& request) {
   Response response;
   std::promise<bool> done;
   node.submit(test::call_of(request, response),
-              [&done](const api::Outcome& outcome) { done.set_value(!outcome.is_refused()); });
+              [&done](const api::Outcome& outcome) { done.set_value(outcome.has_value()); });
   return done.get_future().get();
 }
 

@@ -11,6 +11,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/process.h"
+#include "tests/support/refusals.h"
 
 namespace conclave::server {
 namespace {
@@ -42,7 +43,7 @@ class NodeTest : public testing::Test {
     PutResponse response;
     std::promise<std::optional<Refusal>> promise;
     node_->submit(api::PutCall{{&request, &response}},
-                  [&promise](auto refusal) { promise.set_value(refusal); });
+                  [&promise](auto outcome) { promise.set_value(test::refusal_in(outcome)); });
     return promise.get_future().get();
   }
   std::int64_t count(const std::string& key, const std::string& range_end) {
@@ -53,7 +54,7 @@ class NodeTest : public testing::Test {
     RangeResponse response;
     std::promise<std::optional<Refusal>> promise;
     node_->submit(api::RangeCall{{&request, &response}},
-                  [&promise](auto refusal) { promise.set_value(refusal); });
+                  [&promise](auto outcome) { promise.set_value(test::refusal_in(outcome)); });
     EXPECT_EQ(promise.get_future().get(), std::nullopt);
     return response.count();
   }

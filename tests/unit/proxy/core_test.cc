@@ -28,7 +28,7 @@ TEST_F(CoreTest, PassesRequestTokenAndAnswerOn) {
   call.answer(response);
   executor_.run();
   ASSERT_TRUE(put.outcome);
-  EXPECT_FALSE(put.outcome->is_refused());
+  EXPECT_TRUE(put.outcome->has_value());
   EXPECT_EQ(put.response.header().revision(), 5);
 }
 
@@ -37,7 +37,7 @@ TEST_F(CoreTest, AWriteWhoseAnswerIsLostIsNotSentAgain) {
   submit(put);
   network_.take_call().answer({14, "Socket closed", true});
   executor_.advance(20s);
-  ASSERT_TRUE(put.outcome && put.outcome->is_refused());
+  ASSERT_TRUE(put.outcome && !put.outcome->has_value());
   EXPECT_EQ(put.outcome->text(), "etcdserver: request timed out, possibly due to connection lost");
   EXPECT_FALSE(network_.has_call());
 }
@@ -51,7 +51,7 @@ TEST_F(CoreTest, AWriteThatWasNeverSentGoesToTheNextMember) {
   EXPECT_EQ(again.endpoint, "b:1");
   again.answer(PutResponse());
   executor_.run();
-  EXPECT_TRUE(put.outcome && !put.outcome->is_refused());
+  EXPECT_TRUE(put.outcome && put.outcome->has_value());
 }
 
 TEST_F(CoreTest, ASlowWriteIsWaitedFor) {
@@ -63,14 +63,14 @@ TEST_F(CoreTest, ASlowWriteIsWaitedFor) {
   EXPECT_FALSE(network_.has_call()) << "another member would be defragmented, too";
   call.answer(DefragmentResponse());
   executor_.run();
-  EXPECT_TRUE(defragment.outcome && !defragment.outcome->is_refused());
+  EXPECT_TRUE(defragment.outcome && defragment.outcome->has_value());
 }
 
 TEST_F(CoreTest, AnAbandonedCallIsOver) {
   Asked<api::RangeCall> range;
   submit(range);
   core_->abandon(&range.response);
-  EXPECT_TRUE(range.outcome && range.outcome->is_refused());
+  EXPECT_TRUE(range.outcome && !range.outcome->has_value());
   network_.take_call().answer(RangeResponse());
   executor_.run();
 }
@@ -108,7 +108,7 @@ TEST_F(CoreTest, EqualReadsShareAnAnswerUntilItIsOld) {
   executor_.run();
   submit(reads[2]);
   for (int i = 0; i < 3; ++i) {
-    ASSERT_TRUE(reads[i].outcome && !reads[i].outcome->is_refused());
+    ASSERT_TRUE(reads[i].outcome && reads[i].outcome->has_value());
     EXPECT_EQ(reads[i].response.header().revision(), 5);
   }
   reads[3].credentials.token = "another's";
@@ -216,7 +216,7 @@ class ProxyLoginTest : public CoreTest {
     answer_login(fresh);
     if (network_.has_call() && trial.sent) network_.take_call().answer(trial);
     executor_.advance(trial.sent ? 0s : 1s);
-    EXPECT_TRUE(login.outcome && !login.outcome->is_refused());
+    EXPECT_TRUE(login.outcome && login.outcome->has_value());
     return login.response.token();
   }
 
@@ -252,7 +252,7 @@ TEST_F(ProxyLoginTest, OnlyALoginThatBeganLaterAnswersAClient) {
   next.answer({3, "etcdserver: authentication failed, invalid user ID or password", true});
   executor_.run();
   for (const int i : {1, 2}) {
-    EXPECT_TRUE(logins[i].outcome && logins[i].outcome->is_refused()) << "ann was deleted";
+    EXPECT_TRUE(logins[i].outcome && !logins[i].outcome->has_value()) << "ann was deleted";
     EXPECT_EQ(logins[i].response.token(), "");
   }
 }
@@ -301,7 +301,7 @@ TEST_F(CoreTest, ASnapshotThatSomebodyHasLeftIsGivenToNobody) {
     response.set_blob(piece);
     network_.stream().reply(response);
     executor_.run();
-    ASSERT_TRUE(asked.outcome && !asked.outcome->is_refused());
+    ASSERT_TRUE(asked.outcome && asked.outcome->has_value());
   }
   const std::unique_ptr<SnapshotStream> stream = core_->take_snapshot(&asked.credentials);
   ASSERT_NE(stream, nullptr);
@@ -322,7 +322,7 @@ TEST_F(CoreTest, ASnapshotComesFromTheMemberThatSendsFirst) {
     response.set_blob("piece");
     (is_only_slow ? silent : next)->reply(response);
     executor_.run();
-    ASSERT_TRUE(asked.outcome && !asked.outcome->is_refused());
+    ASSERT_TRUE(asked.outcome && asked.outcome->has_value());
     EXPECT_EQ(silent->alive(), is_only_slow);
     EXPECT_EQ(next->alive(), !is_only_slow);
   }
@@ -347,7 +347,7 @@ TEST_F(CoreTest, RenewalsOfAllClientsShareAStream) {
   executor_.run();
   ASSERT_TRUE(one.outcome && other.outcome);
   EXPECT_EQ(one.response.ttl(), 10);
-  EXPECT_FALSE(other.outcome->is_refused()) << "an unknown lease is no error";
+  EXPECT_TRUE(other.outcome->has_value()) << "an unknown lease is no error";
   EXPECT_EQ(other.response.ttl(), 0);
   EXPECT_EQ(other.response.header().revision(), 3);
 }

@@ -13,7 +13,7 @@ using api::StatusCode;
 constexpr const char* kLost = "etcdserver: request timed out, possibly due to connection lost";
 
 void expect(const api::Outcome& outcome, StatusCode code, const std::string& text) {
-  ASSERT_TRUE(outcome.is_refused());
+  ASSERT_FALSE(outcome);
   EXPECT_EQ(outcome.code(), code) << outcome.text();
   EXPECT_EQ(outcome.text(), text);
 }

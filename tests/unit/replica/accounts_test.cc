@@ -10,6 +10,7 @@
 
 #include "conclave/api/auth.pb.h"
 
+#include "tests/support/refusals.h"
 #include "tests/support/simulated/memory_storage.h"
 #include "tests/support/simulated/simulated_disk.h"
 #include "tests/support/simulated/simulated_member.h"
@@ -158,7 +159,7 @@ TEST_F(MemberAccountsTest, AnEntryOfAMemberThatDidNotKnowBetterIsRefused) {
     raft::Entry entry;
     entry.term = state.applied_term();
     entry.index = state.applied_index() + 1;
-    return state.apply(entry, proposal, nullptr)->refusal;
+    return test::refusal_in(state.apply(entry, proposal, nullptr)->reply);
   };
   Proposal put;
   put.mutable_put()->set_key("a");

@@ -68,7 +68,7 @@ TEST(EarlierLife, EntriesFromBeforeARestartAnswerNoNewCall) {
     if (unwritten != 0) (*replica)->log_persisted(unwritten);
     unwritten = process(**replica, answer);
   }
-  ASSERT_TRUE(answer && answer->id == 5 && !answer->refusal);
+  ASSERT_TRUE(answer && answer->id == 5 && answer->reply);
   EXPECT_EQ(response.header().revision(), 1 + kOldPuts + 1);
 }
 

@@ -65,7 +65,7 @@ class FirstLeaderTest : public OneOfThreeTest {
   // Commits one entry after the other, and returns the revision at which serving begins.
   std::int64_t first_served_revision() {
     for (raft::Index index = 2; !replica_->may_serve() && index < 20; ++index) {
-      EXPECT_TRUE(replica_->refuse_watches());
+      EXPECT_FALSE(replica_->check_serves_watches());
       from_second(raft::MessageKind::append_response, index);
     }
     EXPECT_TRUE(replica_->may_serve());

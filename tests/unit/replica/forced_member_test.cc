@@ -17,11 +17,11 @@ TEST(Lineages, OnlyEarlierOnesAreGivenUpAndNoOtherIsHeard) {
   Membership second;
   ASSERT_TRUE(second.restore(forced_from(first, 0).encode()));
   const auto verdict = [](const Membership& own, raft::NodeId caller, const Membership& theirs) {
-    const auto refusal = refusal_of_peer(own, own.lineage(), {caller, 0, theirs.lineage()});
-    return std::string(!refusal               ? "heard"
-                       : refusal->is_given_up ? "given up"
-                       : refusal->is_final    ? "ended"
-                                              : "refused");
+    const auto checked = check_peer(own, own.lineage(), {caller, 0, theirs.lineage()});
+    return std::string(checked                       ? "heard"
+                       : checked.error().is_given_up ? "given up"
+                       : checked.error().is_final    ? "ended"
+                                                     : "refused");
   };
   EXPECT_EQ(verdict(second, 9, second), "heard");
   EXPECT_EQ(verdict(second, 2, founded), "given up");
@@ -32,7 +32,7 @@ TEST(Lineages, OnlyEarlierOnesAreGivenUpAndNoOtherIsHeard) {
   EXPECT_EQ(verdict(second, 9, sibling), "refused");
   EXPECT_EQ(verdict(first, 9, second), "refused");
   EXPECT_EQ(verdict(founded, 9, first), "refused");
-  EXPECT_TRUE(refusal_of_peer(first, first.lineage(), {2, 0, first.lineage()}).value().is_given_up);
+  EXPECT_TRUE(check_peer(first, first.lineage(), {2, 0, first.lineage()}).error().is_given_up);
 }
 
 TEST(ForcedAddress, IsTheToldOneUnlessThatIsTheDefaultOrStale) {

@@ -35,7 +35,7 @@ MemberPublish publish(std::uint64_t id, std::uint64_t incarnation) {
 
 TEST(Membership, AMemberTellsAboutItself) {
   Membership members({local_member(1), local_member(2)});
-  EXPECT_EQ(members.apply(publish(2, 77)), std::nullopt);
+  EXPECT_TRUE(members.apply(publish(2, 77)));
   EXPECT_EQ(members.find(2)->name, "m2");
   EXPECT_EQ(members.find(2)->client_urls, std::vector<std::string>{"http://c"});
   EXPECT_EQ(members.apply(publish(3, 77)), api::Refusal::member_not_found);
@@ -44,7 +44,7 @@ TEST(Membership, AMemberTellsAboutItself) {
 TEST(Membership, AMemberThatComesBackWithoutItsDataIsNotHeard) {
   Membership members({local_member(1), local_member(2)});
   EXPECT_TRUE(members.accepts(2, 77)) << "nothing is known of its data yet";
-  EXPECT_EQ(members.apply(publish(2, 77)), std::nullopt);
+  EXPECT_TRUE(members.apply(publish(2, 77)));
   EXPECT_TRUE(members.accepts(2, 77));
   EXPECT_FALSE(members.accepts(2, 78));
   EXPECT_EQ(members.apply(publish(2, 78)), api::Refusal::unhealthy);
@@ -76,7 +76,7 @@ TEST(Membership, ALearnerIsOneUntilItIsPromoted) {
 TEST(Membership, SurvivesItsEncoding) {
   Membership members({local_member(1), local_member(2), local_member(3)});
   members.apply(change(MemberChange::REMOVE, 3), {.voters = {1}, .learners = {2}});
-  EXPECT_EQ(members.apply(publish(2, 5)), std::nullopt);
+  EXPECT_TRUE(members.apply(publish(2, 5)));
   const auto stored = members.take_write();
   ASSERT_TRUE(stored);
   EXPECT_FALSE(members.take_write()) << "nothing changed since";

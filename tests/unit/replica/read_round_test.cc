@@ -71,7 +71,7 @@ TEST_F(ReadRoundTest, WaitingRequestsTakeABoundedAmountOfMemory) {
   const auto refused = answers();
   ASSERT_EQ(refused.size(), 1U);
   EXPECT_EQ(refused[0].id, 3U);
-  EXPECT_EQ(refused[0].refusal, api::Refusal::too_many_requests);
+  EXPECT_EQ(refused[0].reply, api::Refusal::too_many_requests);
   now_ += Options().request_timeout;
   replica_->tick(now_);
   EXPECT_EQ(answers().size(), 3U);

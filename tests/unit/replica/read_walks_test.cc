@@ -94,7 +94,7 @@ TEST_F(ReadWalksTest, TakeTurns) {
   EXPECT_EQ(responses_[1].kvs_size(), responses_[2].kvs_size());
   const auto done = run(walks);
   ASSERT_EQ(done.size(), 2U);
-  for (const auto& each : done) EXPECT_FALSE(each.refusal);
+  for (const auto& each : done) EXPECT_TRUE(each.reply);
   EXPECT_EQ(responses_[1].kvs_size(), kKeys);
   EXPECT_EQ(responses_[2].kvs_size(), kKeys);
 }
@@ -138,7 +138,7 @@ TEST_F(ReadWalksTest, ClientsTakeTurnsHoweverManyReadsEachHas) {
   rooms_[0].verdict = Room::Verdict::refuse;
   const auto refused = run(walks);
   ASSERT_EQ(refused.size(), 30U);
-  EXPECT_EQ(refused[0].refusal, Refusal::response_too_large);
+  EXPECT_EQ(refused[0].reply, Refusal::response_too_large);
 }
 
 TEST_F(ReadWalksTest, ShortReadsNeedNoRoom) {

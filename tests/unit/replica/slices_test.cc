@@ -11,6 +11,7 @@
 
 #include "conclave/replica/replica.h"
 
+#include "tests/support/refusals.h"
 #include "tests/support/simulated/memory_storage.h"
 #include "tests/support/simulated/simulated_member.h"
 
@@ -79,7 +80,7 @@ class SlicesTest : public testing::Test {
       replica_->batch_committed(storage_.size_bytes(), storage_.size_in_use_bytes());
     }
     for (const Answer& answer : output.answers) {
-      waiting_.extract(answer.id).mapped()(answer.refusal);
+      waiting_.extract(answer.id).mapped()(test::refusal_in(answer.reply));
     }
     return !output.empty() || replica_->has_more();
   }

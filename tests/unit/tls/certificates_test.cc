@@ -56,16 +56,17 @@ TEST_F(ReloadTest, AnExpiredCertificateDoesNotReplaceAValidOne) {
   const test::Issued renewed = test::issue({.by = &ca_});
   install(renewed);
   EXPECT_EQ(certificates_->current()->certificate, renewed.pem());
-  EXPECT_EQ(certificates_->refusal(), "");
+  EXPECT_TRUE(certificates_->last_reload());
 }
 
 TEST_F(ReloadTest, AnEarlyCertificateComesIntoUseWhenItIsValid) {
   const test::Issued early = test::issue({.by = &ca_, .begins_in_s = 900, .ends_in_s = 9000});
   install(early);
   EXPECT_EQ(certificates_->current()->private_key, first_.key_pem());
-  EXPECT_NE(certificates_->refusal().find("is not valid before"), std::string::npos);
+  EXPECT_NE(certificates_->last_reload().error().message.find("is not valid before"),
+            std::string::npos);
   EXPECT_EQ(certificates_->current(now_ + 1800)->private_key, early.key_pem());
-  EXPECT_EQ(certificates_->refusal(), "");
+  EXPECT_TRUE(certificates_->last_reload());
 }
 
 TEST_F(ReloadTest, AnExpiredIssuerOrCaIsHeldBackButOtherFilesChange) {

@@ -55,7 +55,8 @@ std::string list_that_revokes(const std::string& certificate, const std::string&
 std::string fault(const Files& files, const Pem& pem = {}) {
   const Result<ClientRules> rules = ClientRules::make(files, pem);
   EXPECT_TRUE(rules);
-  return rules->fault_of(std::string(test::kCertificate));
+  const Result<void> valid = rules->check(std::string(test::kCertificate));
+  return valid ? "" : valid.error().message;
 }
 
 TEST(ClientRulesTest, NamesAndHostsHaveToFit) {
@@ -90,7 +91,7 @@ TEST(SelfSignedTest, ACertificateIsMadeOnceAndFitsItsHosts) {
   const std::string certificate = content(made->certificate);
   ASSERT_TRUE(read_pem({.certificate = made->certificate, .private_key = made->private_key}));
   for (const char* host : {"store.example", "10.1.2.3", "localhost", "::1"}) {
-    EXPECT_EQ(ClientRules::make({.allowed_hosts = {host}}, {})->fault_of(certificate), "") << host;
+    EXPECT_TRUE(ClientRules::make({.allowed_hosts = {host}}, {})->check(certificate)) << host;
   }
   ASSERT_TRUE(self_signed_in(directory, {}, std::chrono::hours(99)));
   EXPECT_EQ(content(made->certificate), certificate);

@@ -115,10 +115,10 @@ TEST(RevocationGate, RulesThatExistAlreadyFollowIt) {
   const test::Issued issued = test::issue({.common_names = {"app"}});
   const Files files{.revocations = std::make_shared<RevocationGate>()};
   const Result<ClientRules> rules = ClientRules::make(files, {});
-  EXPECT_EQ(rules->fault_of(issued.pem()), "");
+  EXPECT_TRUE(rules->check(issued.pem()));
   const std::string entry = revocation_of_serial(facts_of(*issued.certificate).serial);
   files.revocations->enforce(list_with({entry}));
-  EXPECT_EQ(rules->fault_of(issued.pem()),
+  EXPECT_EQ(rules->check(issued.pem()).error().message,
             "a certificate for \"app\", which is revoked by " + entry);
 }
 

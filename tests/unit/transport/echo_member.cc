@@ -27,7 +27,7 @@ class Echo final : public Events {
   void not_reached(MemberId, std::string) override {}
   void refused(MemberId, LinkRefusal) override {}
   void accepted(MemberId) override {}
-  std::optional<LinkRefusal> refuse(const Identity&, MemberId) override { return std::nullopt; }
+  LinkCheck check_peer(const Identity&, MemberId) override { return {}; }
   std::unique_ptr<SnapshotSink> snapshot_begins(const Identity&) override { return nullptr; }
   std::string description() override { return {}; }
 

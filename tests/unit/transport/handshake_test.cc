@@ -56,10 +56,11 @@ TEST(Handshake, RefusesIncompleteMetadata) {
 
 TEST(Handshake, RefusesAnotherClusterAndACallForAnotherMember) {
   const Identity self{0xabc, 2, 9};
-  EXPECT_EQ(refusal_of({{0xabc, 1, 7}, 2}, self), std::nullopt);
-  EXPECT_EQ(refusal_of({{0xdef, 1, 7}, 2}, self),
+  EXPECT_TRUE(check_hello({{0xabc, 1, 7}, 2}, self));
+  EXPECT_EQ(check_hello({{0xdef, 1, 7}, 2}, self).error(),
             LinkRefusal{"this member is of the cluster abc, not of def"});
-  EXPECT_EQ(refusal_of({{0xabc, 1, 7}, 0x3f}, self), LinkRefusal{"this is the member 2, not 3f"});
+  EXPECT_EQ(check_hello({{0xabc, 1, 7}, 0x3f}, self).error(),
+            LinkRefusal{"this is the member 2, not 3f"});
 }
 
 TEST(Handshake, RecognizesOnlyRefusals) {

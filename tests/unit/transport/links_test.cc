@@ -195,7 +195,7 @@ TEST_F(LinksTest, LinksToAndFromAPeerThatIsRemovedClose) {
 TEST_F(LinksTest, AListedPeerLearnsThatItIsNoLongerAccepted) {
   const auto refuses = std::make_shared<std::atomic<bool>>(false);
   a_.events.refusing = [refuses](const Identity&, MemberId) {
-    return *refuses ? std::optional(LinkRefusal{"not you"}) : std::nullopt;
+    return *refuses ? LinkRefusal{"not you"} : LinkCheck();
   };
   start();
   *refuses = true;

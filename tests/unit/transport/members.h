@@ -30,7 +30,7 @@ constexpr std::string_view kKnock = "knock ";
 class Recorder final : public Events {
  public:
   // Set before the links start.
-  std::function<std::optional<LinkRefusal>(const Identity&, MemberId)> refusing;
+  std::function<LinkCheck(const Identity&, MemberId)> refusing;
   std::function<std::unique_ptr<SnapshotSink>(const Identity&)> sink_maker;
   Level lowest_level = kFirstLevel;
 
@@ -104,11 +104,11 @@ class Recorder final : public Events {
   void accepted(MemberId peer) override {
     change([&] { ++acceptances[peer]; });
   }
-  std::optional<LinkRefusal> refuse(const Identity& from, MemberId to) override {
-    return refusing ? refusing(from, to) : std::nullopt;
+  LinkCheck check_peer(const Identity& from, MemberId to) override {
+    return refusing ? refusing(from, to) : LinkCheck();
   }
-  std::optional<LinkRefusal> refuse_level(MemberId, Level level) override {
-    if (level >= lowest_level) return std::nullopt;
+  LinkCheck check_level(MemberId, Level level) override {
+    if (level >= lowest_level) return {};
     return LinkRefusal{"level " + std::to_string(level)};
   }
   std::unique_ptr<SnapshotSink> snapshot_begins(const Identity& from) override {

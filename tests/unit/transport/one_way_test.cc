@@ -57,7 +57,7 @@ TEST_F(OneWayTest, AMemberThatIsNotInTheListIsAnsweredToo) {
 TEST_F(OneWayTest, AMemberThatIsNoLongerAcceptedIsCutOffWithTheNextList) {
   const auto is_removed = std::make_shared<std::atomic<bool>>(false);
   a_.events.refusing = [is_removed](const Identity&, MemberId) {
-    return *is_removed ? std::optional(LinkRefusal{"removed", true}) : std::nullopt;
+    return *is_removed ? LinkRefusal{"removed", true} : LinkCheck();
   };
   start(/*is_known=*/false);
   expect_both_ways();

@@ -57,8 +57,8 @@ TEST_F(RefusalTest, ReportsEachReasonOnceUntilAccepted) {
     EXPECT_EQ(from, (Identity{kCluster, 1, 10}));
     EXPECT_EQ(to, 2U);
     const int times = ++*asked;
-    if (times > 12) return std::optional<LinkRefusal>();
-    return std::optional(times > 6 ? second : first);
+    if (times > 12) return LinkCheck();
+    return LinkCheck(times > 6 ? second : first);
   };
   dial(2);
   EXPECT_EQ(reason(), "unknown member");

@@ -4,6 +4,7 @@
 
 #include "tests/sim/cluster/cluster.h"
 #include "tests/support/pretend_to_hash.h"
+#include "tests/support/refusals.h"
 #include "tests/support/without_offers.h"
 
 namespace conclave::sim {
@@ -116,8 +117,8 @@ void SimNode::carry_out(replica::Output output) {
   for (const replica::Answer& answer : output.answers) {
     const auto ticket = tickets_.extract(answer.id);
     CONCLAVE_CHECK(!ticket.empty(), "an answer to a request that does not wait");
-    if (drain_ && answer.refusal && !surely_not_done(*answer.refusal)) ++drain_->unknown;
-    ticket.mapped()->finish(answer.refusal);
+    if (drain_ && !answer.reply && !surely_not_done(answer.reply.error())) ++drain_->unknown;
+    ticket.mapped()->finish(test::refusal_in(answer.reply));
   }
   for (replica::Output::PasswordJob& job : output.password_jobs) {
     run_later(site_.world.between(1ms, 80ms), [this, job = std::move(job)] {
