@@ -8,8 +8,7 @@
 
 namespace conclave::api {
 
-// What a server says about revoked certificates, in additional fields of the response of Status.
-// server_name.cc has the numbers of all such fields.
+// What a server says about revoked certificates in its response to Status.
 struct RevocationReport {
   // The entries (tls/revocation.h) that the server enforces, and will still know after a restart.
   std::vector<std::string> entries{};

@@ -15,4 +15,9 @@ const google::protobuf::MethodDescriptor* find_method(std::string_view name);
 // "/etcdserverpb.KV/Range"
 std::string path_of(const google::protobuf::MethodDescriptor& method);
 
+// Whether the field is one that etcd lacks; see rpc.proto.
+inline bool is_own_field(const google::protobuf::FieldDescriptor& field) {
+  return field.number() >= 1000;
+}
+
 }  // namespace conclave::api

@@ -18,7 +18,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "conclave/api/server_name.h"
 #include "conclave/base/os/host_identity.h"
 #include "conclave/base/os/program_start.h"
 #include "conclave/base/os/resources.h"
@@ -143,12 +142,15 @@ Result<void> make_own_certificates(Config& config) {
 // A proxy passes on the status of a member, so its `fingerprint` must be empty.
 front::Hooks hooks_of(const CertificateMonitor& certificates, const RevocationKeeper& revocations,
                       const std::string& fingerprint, Log& log) {
-  return {.warnings = [&certificates] { return certificates.warnings(); },
-          .metrics = [&certificates] { return certificates.metrics(); },
+  return {.metrics = [&certificates] { return certificates.metrics(); },
           .on_shortage = [&log](const std::string& text) { log.warn(text); },
           .describe =
               [&certificates, &revocations, fingerprint](etcdserverpb::StatusResponse& status) {
-                if (!fingerprint.empty()) api::set_host(own_host_name(), fingerprint, status);
+                for (const std::string& text : certificates.warnings()) status.add_warnings(text);
+                if (!fingerprint.empty()) {
+                  status.set_host_name(own_host_name());
+                  status.set_fingerprint(fingerprint);
+                }
                 revocations.describe(certificates.own_certificates(), status);
               }};
 }

@@ -6,7 +6,6 @@
 #include <variant>
 
 #include "conclave/api/revocation_report.h"
-#include "conclave/api/server_name.h"
 #include "conclave/base/os/file.h"
 #include "conclave/base/text/split.h"
 #include "conclave/wal/disk.h"
@@ -180,15 +179,14 @@ void RevocationKeeper::describe(std::vector<std::string> own_certificates,
   const std::shared_ptr<const tls::RevocationList> enforced = gate_->list();
   const std::lock_guard lock(mutex_);
   for (const std::string& trouble : {read_trouble_, write_trouble_, own_trouble_}) {
-    if (!trouble.empty()) api::add_warning((is_proxy_ ? "on the proxy, " : "") + trouble, status);
+    if (!trouble.empty()) status.add_warnings((is_proxy_ ? "on the proxy, " : "") + trouble);
   }
   const tls::RevocationList::Entries& entries = (is_proxy_ ? *enforced : saved_).entries();
   // In a proxy, the response has the report of the member behind it.
   const auto behind = api::revocation_report_of(status);
   if (behind && checks_clients_ &&
       !tls::RevocationList(behind->entries).missing_from(*enforced).empty()) {
-    api::add_warning("the proxy's --revocation-file lacks revocations that the cluster has",
-                     status);
+    status.add_warnings("the proxy's --revocation-file lacks revocations that the cluster has");
   }
   api::set_revocation_report({.entries = {entries.begin(), entries.end()},
                               .own_certificates = std::move(own_certificates),

@@ -5,7 +5,6 @@
 #include <string_view>
 #include <utility>
 
-#include "conclave/api/late_vote.h"
 #include "conclave/api/version.h"
 #include "conclave/base/text/url.h"
 #include "conclave/base/text/utf8.h"
@@ -126,12 +125,12 @@ struct Submission {
     if (!are_urls(call.request->peerurls())) return Refusal::member_urls_invalid;
     const Membership& members = state().membership();
     // A larger cluster refuses a voter that would cost its majority.
-    const bool votes_late = api::allows_late_vote(*call.request) && !call.request->islearner() &&
+    const bool votes_late = call.request->late_vote() && !call.request->islearner() &&
                             members.config().voters.size() == 1;
     etcdserverpb::Member member;
     do {
       const std::uint64_t drawn = parts.core.random.next();
-      member.set_id(votes_late ? id_for_late_vote(drawn) : drawn);
+      member.set_id(votes_late ? (drawn & ~kLateVoteMask) | kLateVoteMark : drawn);
     } while (member.id() == 0 || members.find(member.id()) != nullptr ||
              members.removed(member.id()) || has_late_vote(member.id()) != votes_late);
     *member.mutable_peerurls() = call.request->peerurls();

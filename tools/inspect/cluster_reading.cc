@@ -11,7 +11,6 @@
 
 #include "conclave/api/revision_bump.h"
 #include "conclave/api/revocation_report.h"
-#include "conclave/api/server_name.h"
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/file.h"
 #include "conclave/client/api_call.h"
@@ -279,17 +278,17 @@ void describe_member(MemberState& member, const etcdserverpb::StatusResponse& st
                 : status.islearner()         ? Role::learner
                                              : Role::follower;
   // Conclave's server gives the version of etcd that it imitates, and its own release beside that.
-  const std::string release = api::server_name(status);
+  const std::string& release = status.server();
   member.version = release.empty() ? status.version() : release;
   member.is_etcd = release.empty();
-  member.host_name = api::host_name_of(status);
-  member.fingerprint = api::fingerprint_of(status);
+  member.host_name = status.host_name();
+  member.fingerprint = status.fingerprint();
   member.lag = newest_index - std::min(newest_index, status.raftappliedindex());
   member.size_bytes = status.dbsize();
   member.used_bytes = status.dbsizeinuse();
   member.quota_bytes = status.dbsizequota();
   member.errors = client::own_errors(status);
-  member.warnings = api::warnings_of(status);
+  member.warnings.assign(status.warnings().begin(), status.warnings().end());
   member.knows_leader = status.leader() != 0;
 }
 
@@ -450,7 +449,7 @@ std::map<std::uint64_t, std::string> read_fingerprints(Client& client, std::uint
   std::map<std::uint64_t, std::string> fingerprints;
   for (const auto& [endpoint, response] : responses) {
     if (!response.status || response.cluster_id != cluster_id) continue;
-    fingerprints[response.member_id] = api::fingerprint_of(*response.status);
+    fingerprints[response.member_id] = response.status->fingerprint();
   }
   return fingerprints;
 }

@@ -4,7 +4,6 @@
 #include <chrono>
 #include <thread>
 
-#include "conclave/api/late_vote.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
 #include "conclave/client/api_call.h"
@@ -65,7 +64,7 @@ Result<void> add_to_cluster(Issuer& issuer, Client& client, const Member& member
   issuer.announce("add the member " + member.text());
   etcdserverpb::MemberAddRequest addition;
   addition.add_peerurls(member.peer_url().text());
-  api::allow_late_vote(addition);
+  addition.set_late_vote(true);
   if (issuer.is_dry_run) return {};
   const auto added = change_members<api::MemberAddCall>(client, addition);
   if (!added) return naming_dead_member(added.error(), issuer.site, member, "give --replaces");

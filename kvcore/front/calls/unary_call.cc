@@ -1,6 +1,5 @@
 #include "conclave/front/calls/unary_call.h"
 
-#include "conclave/api/server_name.h"
 #include "conclave/front/grpc/packed_ranges.h"
 
 namespace conclave::front {
@@ -82,11 +81,6 @@ void UnaryCall::submit() {
 }
 
 UnaryCall::Encoded UnaryCall::encode() {
-  if (is_status_ && calls().hooks.warnings) {
-    for (const std::string& text : calls().hooks.warnings()) {
-      api::add_warning(text, static_cast<etcdserverpb::StatusResponse&>(*response_));
-    }
-  }
   if (is_status_ && calls().hooks.describe) {
     calls().hooks.describe(static_cast<etcdserverpb::StatusResponse&>(*response_));
   }

@@ -7,6 +7,7 @@
 #include <google/protobuf/util/json_util.h>
 #include <nlohmann/json.hpp>
 
+#include "conclave/api/wire_names.h"
 #include "conclave/base/check.h"
 #include "conclave/front/grpc/grpc_call.h"
 
@@ -26,6 +27,10 @@ Result<std::string> json_of_message(std::string_view message,
                                     const google::protobuf::Descriptor& type) {
   const auto decoded = new_message(type);
   if (!decode(message, *decoded)) return Error{Errc::refused, "the answer cannot be decoded"};
+  for (int i = 0; i < type.field_count(); ++i) {
+    if (api::is_own_field(*type.field(i)))
+      decoded->GetReflection()->ClearField(decoded.get(), type.field(i));
+  }
   google::protobuf::util::JsonPrintOptions options;
   options.preserve_proto_field_names = true;
   std::string json;

@@ -11,6 +11,7 @@
 #include <google/protobuf/unknown_field_set.h>
 #include <nlohmann/json.hpp>
 
+#include "conclave/api/wire_names.h"
 #include "conclave/base/check.h"
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
@@ -152,6 +153,7 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
     level.field = nullptr;
     for (int i = 0; i < level.type->field_count() && level.field == nullptr; ++i) {
       const FieldDescriptor* field = level.type->field(i);
+      if (api::is_own_field(*field)) continue;
       if (field->name() == name || field->json_name() == name) level.field = field;
     }
     // As in etcd, the last value counts if a field is given twice.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/api/wire_names.h"
 #include "conclave/base/text/base64.h"
 #include "conclave/front/grpc/grpc_frame.h"
 #include "conclave/front/json/json_message.h"
@@ -33,8 +34,8 @@ Result<bool> JsonResponses::translate_next() {
     return Error{Errc::refused, "the answer cannot be decoded"};
   }
   const auto* field = levels_.back().type->FindFieldByNumber(next->number);
-  const bool can_be_cut =
-      field != nullptr && (field->message_type() != nullptr || field->type() == field->TYPE_BYTES);
+  const bool can_be_cut = field != nullptr && !api::is_own_field(*field) &&
+                          (field->message_type() != nullptr || field->type() == field->TYPE_BYTES);
   if (next->body_bytes <= part_bytes_ || !can_be_cut) return translate_fields(*next);
   begin_member(*field);
   levels_.back().left_bytes -= next->size();

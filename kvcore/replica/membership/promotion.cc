@@ -5,10 +5,6 @@
 namespace conclave::replica {
 namespace {
 
-// The mark is the id's last 28 bits. A random id from an older release has it once in 2^28 times.
-constexpr raft::NodeId kLateVoteMask = 0xfffffff;
-constexpr raft::NodeId kLateVoteMark = 0x1a7e07e;
-
 // A learner may lag by this much, because under load a follower never catches up completely.
 constexpr raft::Index kLagEntriesMax = 1000;
 
@@ -22,14 +18,6 @@ bool can_vote(const Core& core, const Contacts& contacts, raft::NodeId learner, 
 }
 
 }  // namespace
-
-raft::NodeId id_for_late_vote(std::uint64_t random) {
-  return (random & ~kLateVoteMask) | kLateVoteMark;
-}
-
-bool has_late_vote(raft::NodeId member) {
-  return (member & kLateVoteMask) == kLateVoteMark;
-}
 
 void promote_if_due(const Core& core, const Contacts& contacts, Proposals& proposals, Instant now) {
   if (!core.leads()) return;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "conclave/api/server_name.h"
 #include "conclave/base/costly_check.h"
 #include "conclave/base/overloaded.h"
 
@@ -74,9 +73,9 @@ void Reads::read_applied(RequestId id, const api::AnyCall& call, Instant now) {
 void Reads::read_public_status(RequestId id, const api::StatusCall& call, Instant now) {
   static_cast<void>(reader_.read(call, now));
   etcdserverpb::StatusResponse& response = *call.response;
-  // The unknown fields hold the levels of all members, which are not public.
-  response.DiscardUnknownFields();
-  api::set_server_name(response);
+  // The levels and the warnings tell of other members, which is not public.
+  response.clear_levels();
+  response.clear_warnings();
   core_.answer(id, {});
 }
 

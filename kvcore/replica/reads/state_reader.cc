@@ -31,12 +31,12 @@ api::Reply<void> StateReader::read(const api::StatusCall& call, Instant) const {
   response.set_islearner(core_.raft.config().is_learner(core_.options.self.id));
   response.set_raftappliedindex(core_.state.applied_index());
   list_errors(response);
-  if (core_.is_disk_slow && !core_.stall.any()) api::add_warning(describe_slow_disk(), response);
+  if (core_.is_disk_slow && !core_.stall.any()) response.add_warnings(describe_slow_disk());
   for (const std::string& name : core_.missing_links) {
-    api::add_warning("it has no connection with " + name +
-                         ", which runs, so the cluster may not survive the loss of another member; "
-                         "check the route and the firewall between the two",
-                     response);
+    response.add_warnings(
+        "it has no connection with " + name +
+        ", which runs, so the cluster may not survive the loss of another member; "
+        "check the route and the firewall between the two");
   }
   return {};
 }

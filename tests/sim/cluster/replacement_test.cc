@@ -3,7 +3,6 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/api/late_vote.h"
 #include "conclave/replica/membership/cluster_start.h"
 
 #include "tests/sim/cluster/copied_cluster.h"
@@ -47,7 +46,7 @@ class Replacement {
     etcdserverpb::MemberAddRequest request;
     request.add_peerurls(CopiedCluster::url_of(id));
     request.set_islearner(id == kStandby);
-    if (id != kStandby) api::allow_late_vote(request);
+    if (id != kStandby) request.set_late_vote(true);
     const auto& added = cluster.call<etcdserverpb::MemberAddResponse>(kSurvivor, request);
     cluster.run_for(1s);
     EXPECT_TRUE(added.is_served) << "machine " << id << " is not added";
@@ -138,7 +137,7 @@ TEST(Replacements, ALargerClusterAddsAVoterAtOnce) {
   CopiedCluster cluster(1, 3);
   etcdserverpb::MemberAddRequest request;
   request.add_peerurls(CopiedCluster::url_of(4));
-  api::allow_late_vote(request);
+  request.set_late_vote(true);
   const auto& added = cluster.call<etcdserverpb::MemberAddResponse>(1, request);
   cluster.run_for(1s);
   ASSERT_TRUE(added.is_served);

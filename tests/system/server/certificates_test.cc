@@ -8,7 +8,6 @@
 
 #include <grpcpp/grpcpp.h>
 
-#include "conclave/api/server_name.h"
 #include "conclave/client/raw.h"
 
 #include "tests/support/issued_certificate.h"
@@ -117,7 +116,7 @@ TEST_F(CertificatesTest, AnExpiryIsAnnouncedAndAnExpiredRenewalIsNotUsed) {
     return curl({"--cacert", ca, "--cert", user}, port_, "/metrics").find(line) !=
            std::string::npos;
   };
-  ASSERT_EQ(api::warnings_of(status()).size(), 1U);
+  ASSERT_EQ(status().warnings_size(), 1);
   EXPECT_EQ(status().errors_size(), 0);
   EXPECT_NE(run({CONCLAVE_BIN_DIR "/conclave", "--endpoints", url(port_), "--cacert", ca, "--cert",
                  user, "--key", user, "status"})
@@ -135,7 +134,7 @@ TEST_F(CertificatesTest, AnExpiryIsAnnouncedAndAnExpiredRenewalIsNotUsed) {
   install("own", issue_for_loopback("server"));
   server->kill(SIGHUP);
   EXPECT_TRUE(comes_to_log(*server, "new connections use the certificate as it is now"));
-  EXPECT_TRUE(api::warnings_of(status()).empty());
+  EXPECT_TRUE(status().warnings().empty());
   EXPECT_TRUE(has_metric("conclave_certificate_expires_soon{flag=\"cert-file\"} 0\n"));
 }
 

@@ -4,7 +4,6 @@
 
 #include <absl/strings/ascii.h>
 
-#include "conclave/api/late_vote.h"
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/client/endpoint.h"
@@ -253,7 +252,7 @@ Result<etcdserverpb::MemberAddRequest> member_add_request(const Arguments& argum
   etcdserverpb::MemberAddRequest request;
   if (auto added = add_peer_urls(arguments, request); !added) return added.error();
   request.set_islearner(arguments.get(kLearnerFlag));
-  api::allow_late_vote(request);
+  request.set_late_vote(true);
   return request;
 }
 

@@ -54,8 +54,7 @@ std::string initial_cluster(const std::string& name, const etcdserverpb::MemberA
 // The server at an endpoint: "Conclave" and its version, or for etcd the version alone, as etcdctl
 // prints it.
 std::string server_text(const etcdserverpb::StatusResponse& status) {
-  const std::string server = api::server_name(status);
-  return server.empty() ? status.version() : printable(server);
+  return status.server().empty() ? status.version() : printable(status.server());
 }
 
 // The format levels (kvcore/replica/LEVELS.md) that a server reports for itself and for its

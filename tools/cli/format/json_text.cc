@@ -8,6 +8,7 @@
 #include <absl/strings/str_split.h>
 #include <google/protobuf/descriptor.h>
 
+#include "conclave/api/wire_names.h"
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/base64.h"
 #include "conclave/base/text/display.h"
@@ -90,6 +91,7 @@ Json to_json(const Message& message) {
   Json out = Json::object();
   for (int i = 0; i < descriptor->field_count(); ++i) {
     const FieldDescriptor* field = descriptor->field(i);
+    if (api::is_own_field(*field)) continue;
     if (field->is_repeated()) {
       const int size = reflection->FieldSize(message, field);
       if (size == 0) continue;
