@@ -3,8 +3,8 @@
 #include <string_view>
 
 #include "conclave/base/text/letter_case.h"
-#include "conclave/base/text/numbers.h"
 #include "conclave/base/text/text.h"
+#include "conclave/base/text/url.h"
 
 namespace conclave::client {
 
@@ -41,25 +41,11 @@ Result<Endpoint> parse_endpoint(const std::string& text) {
   } else if (rest.contains("://")) {
     return malformed(text, "only http://, https://, unix:// and unixs:// are known");
   }
-  if (rest.ends_with('/')) rest.remove_suffix(1);
-
-  const std::size_t colon = rest.rfind(':');
-  if (colon == std::string_view::npos || rest.ends_with(']')) {
-    return malformed(text, "it has no port; host:port is expected");
-  }
-  std::string_view host = rest.substr(0, colon);
-  out.port = parse_integer<std::uint16_t>(rest.substr(colon + 1)).value_or(0);
-  if (out.port == 0) return malformed(text, "its port is not a number from 1 to 65535");
-  if (host.starts_with('[') && host.ends_with(']')) {
-    host = host.substr(1, host.size() - 2);
-  } else if (host.contains(':')) {
-    return malformed(text, "an IPv6 address belongs in brackets");
-  }
-  if (host.empty()) return malformed(text, "it has no host");
-  if (host.find_first_of("/?#@[] \t\n%,") != std::string_view::npos) {
-    return malformed(text, "its host holds a character that no host has");
-  }
-  out.host = host;
+  const auto address = parse_host_and_port(rest);
+  if (!address) return malformed(text, "it " + std::string(address.error()));
+  if (address->port == 0) return malformed(text, "its port is not a number from 1 to 65535");
+  out.host = address->host;
+  out.port = address->port;
   return out;
 }
 

@@ -162,8 +162,7 @@ void LoopExecutor::stop() {
   }
   // The destructor of a task may cancel a timer.
   timers_by_id_.clear();
-  Timers unfired(&timer_memory_);
-  unfired.swap(timers_);
+  timers_.clear();
 }
 
 bool LoopExecutor::any_runs_here() {
@@ -259,11 +258,11 @@ void LoopExecutor::deliver(Task task) {
   for (int left = kInlineTasksMax; left > 0 && allows_inline_ && !stopping_; --left) {
     if (tasks_.empty() || tasks_.front().is_for_own_thread) break;
     // Otherwise a succession of callers could keep the loop thread from renewing the sessions.
-    if (first_timer() <= now()) break;
+    if (timers_.next() <= now()) break;
     run_first_task(lock);
   }
   is_busy_ = false;
-  if (tasks_.empty() && !stopping_ && first_timer() >= wakes_at_) return;
+  if (tasks_.empty() && !stopping_ && timers_.next() >= wakes_at_) return;
   wakes_at_ = Instant::min();
   lock.unlock();
   wake_.notify_all();
@@ -285,7 +284,7 @@ Executor::TimerId LoopExecutor::run_at(Instant when, Task task) {
   // A user's callback may start a request, whose response would run user code on a caller's thread.
   if (loop_of_running_task != this) forbid_inline();
   const TimerId id = next_timer_++;
-  timers_by_id_.emplace(id, timers_.emplace(std::pair(when, id), std::move(task)).first);
+  timers_by_id_.emplace(id, timers_.at(when, {id, std::move(task)}));
   return id;
 }
 
@@ -294,13 +293,8 @@ void LoopExecutor::cancel(TimerId timer) {
   const auto found = timers_by_id_.find(timer);
   if (found == timers_by_id_.end()) return;
   // The task's destructor may cancel timers, so it runs after both tables are in order.
-  const Task task = std::exchange(found->second->second, nullptr);
-  timers_.erase(found->second);
+  const auto cancelled = timers_.take(found->second);
   timers_by_id_.erase(found);
-}
-
-Instant LoopExecutor::first_timer() const {
-  return timers_.empty() ? Instant::max() : timers_.begin()->first.first;
 }
 
 Duration LoopExecutor::age_of_running_task() const {
@@ -317,11 +311,9 @@ void LoopExecutor::run_task(Task& task) noexcept {
 }
 
 void LoopExecutor::run_due_timer() {
-  if (first_timer() > now()) return;
-  const auto first = timers_.begin();
-  Task task = std::move(first->second);
-  timers_by_id_.erase(first->first.second);
-  timers_.erase(first);
+  if (timers_.next() > now()) return;
+  auto [id, task] = timers_.take_next();
+  timers_by_id_.erase(id);
   run_task(task);
 }
 
@@ -343,9 +335,9 @@ void LoopExecutor::run() {
       forward_raised_signals();
       wake_grpc_timers_after_clock_step();
     }
-    if (is_busy_ || (tasks_.empty() && first_timer() > present)) {
+    if (is_busy_ || (tasks_.empty() && timers_.next() > present)) {
       // A caller wakes this thread if it leaves tasks behind, or a timer before `wakes_at_`.
-      wakes_at_ = std::min(present + kWaitMax, is_busy_ ? Instant::max() : first_timer());
+      wakes_at_ = std::min(present + kWaitMax, is_busy_ ? Instant::max() : timers_.next());
       wake_.wait_for(lock, wakes_at_ - present);
       continue;
     }

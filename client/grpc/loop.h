@@ -2,7 +2,6 @@
 
 #include <atomic>
 #include <deque>
-#include <map>
 #include <memory>
 #include <memory_resource>
 #include <mutex>
@@ -12,6 +11,7 @@
 #include <utility>
 
 #include "conclave/base/os/condition_variable.h"
+#include "conclave/base/timer_queue.h"
 #include "conclave/store/caller_runs.h"
 
 namespace conclave::client {
@@ -84,7 +84,6 @@ class LoopExecutor final : public caller_runs::CallerRunsExecutor {
   void run();
   void run_task(Task& task) noexcept;
   void run_first_task(std::unique_lock<std::mutex>& lock);
-  Instant first_timer() const;
   void run_due_timer();
 
   const unsigned forks_before_;
@@ -104,12 +103,11 @@ class LoopExecutor final : public caller_runs::CallerRunsExecutor {
   bool is_busy_ = false;               // a thread runs tasks
   Instant wakes_at_ = Instant::min();  // when the loop thread next wakes, at the latest
 
-  // These belong to the thread that has set is_busy_, and otherwise to mutex_. Timers of the same
-  // instant run in the order of their ids.
-  using Timers = std::pmr::map<std::pair<Instant, TimerId>, Task>;
+  // These belong to the thread that has set is_busy_, and otherwise to mutex_.
+  using Timers = TimerQueue<Instant, std::pair<TimerId, Task>>;
   std::pmr::unsynchronized_pool_resource timer_memory_;  // each call sets and cancels timers
   Timers timers_{&timer_memory_};
-  std::pmr::unordered_map<TimerId, Timers::iterator> timers_by_id_{&timer_memory_};
+  std::pmr::unordered_map<TimerId, Timers::Handle> timers_by_id_{&timer_memory_};
   TimerId next_timer_ = 1;
 
   std::thread thread_;

@@ -30,7 +30,7 @@ void EventLoop::post(Task task) {
 }
 
 void EventLoop::after(std::chrono::milliseconds wait, Task task) {
-  timers_.emplace(Clock::now() + wait, std::move(task));
+  timers_.at(Clock::now() + wait, std::move(task));
 }
 
 void EventLoop::shutdown() {
@@ -52,14 +52,14 @@ void EventLoop::shutdown() {
 void EventLoop::run() {
   while (true) {
     wake_grpc_timers_after_clock_step();
-    Clock::duration wait = std::chrono::seconds(1);
-    if (!timers_.empty()) wait = std::min(wait, timers_.begin()->first - Clock::now());
+    const auto wait =
+        std::min<Clock::duration>(std::chrono::seconds(1), timers_.next() - Clock::now());
     void* tag = nullptr;
     bool ok = false;
     const auto status = queue_->AsyncNext(&tag, &ok, listener::grpc_time(wait));
     if (status == grpc::CompletionQueue::SHUTDOWN) return;
     if (status == grpc::CompletionQueue::GOT_EVENT) static_cast<Completion*>(tag)->complete(ok);
-    run_timers();
+    timers_.run_until(Clock::now());
   }
 }
 
@@ -70,14 +70,6 @@ void EventLoop::run_tasks() {
     tasks.swap(tasks_);
   }
   for (const Task& task : tasks) task();
-}
-
-void EventLoop::run_timers() {
-  while (!timers_.empty() && timers_.begin()->first <= Clock::now()) {
-    const Task task = std::move(timers_.begin()->second);
-    timers_.erase(timers_.begin());
-    task();
-  }
 }
 
 void EventLoop::add_holds(int count) {

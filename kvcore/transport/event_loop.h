@@ -2,7 +2,6 @@
 
 #include <chrono>
 #include <functional>
-#include <map>
 #include <memory>
 #include <mutex>
 #include <thread>
@@ -13,6 +12,7 @@
 #include <grpcpp/grpcpp.h>
 
 #include "conclave/base/os/condition_variable.h"
+#include "conclave/base/timer_queue.h"
 
 namespace conclave::transport {
 
@@ -100,13 +100,12 @@ class EventLoop {
 
   void run();
   void run_tasks();
-  void run_timers();
   void add_holds(int count);
 
   const std::unique_ptr<grpc::ServerCompletionQueue> queue_;
   std::thread thread_;
 
-  std::multimap<Clock::time_point, Task> timers_;  // the loop's thread only
+  TimerQueue<Clock::time_point> timers_;  // the loop's thread only
 
   std::mutex mutex_;
   ConditionVariable changed_;

@@ -44,38 +44,37 @@ std::string Url::address() const {
   return (is_ipv6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
 }
 
+Result<Url, std::string_view> parse_host_and_port(std::string_view text) {
+  using namespace std::string_view_literals;
+  if (text.ends_with('/')) text.remove_suffix(1);
+  if (text.find_first_of("/?#@%, \t\n") != text.npos) return "has more than a host and a port"sv;
+  const std::size_t colon = text.rfind(':');
+  if (colon == text.npos || text.ends_with(']')) return "has no port; host:port is expected"sv;
+  const auto port = parse_integer<std::uint16_t>(text.substr(colon + 1));
+  if (!port) return "has a port that is not a number from 0 to 65535"sv;
+  std::string_view host = text.substr(0, colon);
+  const bool has_brackets = host.starts_with('[') && host.ends_with(']');
+  if (has_brackets) host = host.substr(1, host.size() - 2);
+  if (host.empty()) return "has no host"sv;
+  if (host.find_first_of(has_brackets ? "[]" : ":[]") != host.npos) {
+    return "has an IPv6 address that is not in one pair of brackets"sv;
+  }
+  return Url{"", std::string(host), *port};
+}
+
 Result<Url> parse_url(std::string_view text) {
   text = trimmed(text);
-  const std::size_t scheme_end = text.find("://");
-  if (scheme_end == std::string_view::npos) return malformed(text, kForm);
-  Url url;
-  url.scheme = scheme_of(text);
-  if (url.scheme != "http" && url.scheme != "https") {
+  if (!text.contains("://")) return malformed(text, kForm);
+  const std::string scheme = scheme_of(text);
+  if (scheme != "http" && scheme != "https") {
     return malformed(text, "has a scheme that is neither http nor https");
   }
-  std::string_view rest = text.substr(scheme_end + 3);
-  if (rest.ends_with('/')) rest.remove_suffix(1);
-  if (rest.find_first_of("/?#@ ") != std::string_view::npos) {
-    return malformed(text, "has more than a host and a port");
-  }
-  const std::size_t colon = rest.rfind(':');
-  if (colon == std::string_view::npos) return malformed(text, kForm);
-  std::string_view host = rest.substr(0, colon);
-  if (host.starts_with('[') && host.ends_with(']')) {
-    host = host.substr(1, host.size() - 2);
-    in6_addr address{};
-    if (inet_pton(AF_INET6, std::string(host).c_str(), &address) != 1) {
-      return malformed(text, kForm);
-    }
-  } else if (host.find_first_of(":[]") != std::string_view::npos) {
-    return malformed(text, kForm);
-  }
-  if (host.empty()) return malformed(text, kForm);
-  url.host = host;
-  const auto port = parse_integer<std::uint16_t>(rest.substr(colon + 1));
-  if (!port) return malformed(text, "has a port that is not a number from 0 to 65535");
-  url.port = *port;
-  return url;
+  auto url = parse_host_and_port(text.substr(scheme.size() + 3));
+  if (!url) return malformed(text, url.error());
+  const bool is_ipv6 = url->host.contains(':') && is_bindable_host(url->host);
+  if (text.contains('[') && !is_ipv6) return malformed(text, kForm);
+  url->scheme = scheme;
+  return *std::move(url);
 }
 
 Result<Url> parse_host_port_or_url(std::string_view text) {

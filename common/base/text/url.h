@@ -25,6 +25,10 @@ struct Url {
   friend bool operator==(const Url&, const Url&) = default;
 };
 
+// Parses HOST:PORT or [ADDRESS]:PORT, and one "/" after it, into a Url without a scheme. The error
+// completes a sentence about the text: "has no host".
+Result<Url, std::string_view> parse_host_and_port(std::string_view text);
+
 // Parses a member's URL. Like etcd, accepts blanks around it and capital letters in the scheme.
 // Errors: Errc::invalid_argument; the message says what is wrong but not where the text came from.
 Result<Url> parse_url(std::string_view text);
