@@ -3,10 +3,11 @@
 #include <array>
 #include <atomic>
 #include <chrono>
+#include <csignal>
 #include <cstdlib>
 #include <cstring>
+#include <exception>
 #include <filesystem>
-#include <future>
 
 #include <absl/time/time.h>
 #include <fcntl.h>
@@ -57,6 +58,7 @@ std::string timestamp_now() {
   return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", now, absl::UTCTimeZone());
 }
 
+std::atomic<int> unwritten_lines{0};  // of all logs
 std::atomic<Log*> grpc_log{nullptr};
 
 #ifdef CONCLAVE_GRPC_LOGS_TO_ABSEIL
@@ -145,9 +147,7 @@ struct Log::Output {
   const LogLevel level;
   const LogFormat format;
   const bool is_journal;
-  std::atomic<int> unwritten{0};
-  std::atomic<bool> is_blocked{false};  // one of the unwritten lines has taken too long
-  WorkThread writer;                    // last, since it uses the other members until it ends
+  WorkThread writer;  // last, since it uses the other members until it ends
 };
 
 Log::Log(std::unique_ptr<Output> output) : output_(std::move(output)) {}
@@ -176,22 +176,34 @@ Result<std::unique_ptr<Log>> Log::open(const LogOptions& options) {
 
 void Log::write(LogLevel level, std::string_view message, Fields fields) {
   constexpr int kUnwrittenMax = 10'000;
-  constexpr std::chrono::milliseconds kWriteTimeout{100};
   Output& output = *output_;
-  if (level < output.level || output.unwritten >= kUnwrittenMax) return;
+  if (level < output.level || unwritten_lines >= kUnwrittenMax) return;
   const auto format = output.is_journal ? format_journal_line : format_log_line;
   std::string line = format(output.format, timestamp_now(), level, message, fields) + '\n';
-  std::promise<void> written;
-  const std::future<void> done = written.get_future();
-  if (output.unwritten++ == 0) output.is_blocked = false;
-  output.writer.run_soon([&output, line = std::move(line), written = std::move(written)]() mutable {
+  ++unwritten_lines;
+  output.writer.run_soon([&output, line = std::move(line)] {
     for (const int descriptor : output.descriptors) write_all(descriptor, line);
-    --output.unwritten;
-    written.set_value();
+    --unwritten_lines;
   });
-  if (!output.is_blocked && done.wait_for(kWriteTimeout) == std::future_status::timeout) {
-    output.is_blocked = true;
-  }
+}
+
+void flush_logs() {
+  constexpr timespec kPause{.tv_sec = 0, .tv_nsec = 1'000'000};
+  for (int i = 0; i < 1000 && unwritten_lines > 0; ++i) ::nanosleep(&kPause, nullptr);
+}
+
+void flush_logs_at_crash() {
+  static const std::terminate_handler former = std::set_terminate([] {
+    flush_logs();
+    former();
+  });
+  struct sigaction on_abort {};
+  on_abort.sa_flags = SA_RESETHAND;
+  on_abort.sa_handler = [](int signal) {
+    flush_logs();
+    ::raise(signal);
+  };
+  ::sigaction(SIGABRT, &on_abort, nullptr);
 }
 
 void take_grpc_log(Log* log) {

@@ -33,9 +33,9 @@ struct LogField {
 // If the only output is systemd's journal, lines carry their level in the journal's form
 // (`journalctl -p warning` finds them) and no time, which the journal adds.
 //
-// Thread-safe. Each call returns when the line is written, or after 100 ms if the output is
-// blocked, as a file on a frozen file system is. Further lines then wait in memory without delaying
-// their callers, and beyond 10,000 they are dropped. The destructor waits until all are written.
+// Thread-safe. No call waits for the output, which may be blocked, as a file on a frozen file
+// system is. Lines wait in memory, and beyond 10,000 they are dropped. The destructor waits until
+// all are written.
 // Errors of the output are ignored: a full disk must not stop a server because of its log.
 class Log {
  public:
@@ -59,6 +59,11 @@ class Log {
 
   const std::unique_ptr<Output> output_;
 };
+
+// Waits until all logs have written their lines, for a second at most. Async-signal-safe.
+void flush_logs();
+// Makes the process call flush_logs() before it aborts, or terminates for an uncaught exception.
+void flush_logs_at_crash();
 
 // Writes the messages of gRPC and protobuf to `log` as debug lines, instead of to stderr. This
 // applies to the whole process; `log` must live until the process ends or this is called with

@@ -47,6 +47,7 @@ enum ExitStatus { kStopped = 0, kCannotServe = 1, kWrongFlags = 2 };
 constexpr std::chrono::seconds kDrainTimeout{5};
 
 int complain(const Error& error, ExitStatus status = kCannotServe) {
+  flush_logs();  // so that the reason is the last line
   std::fprintf(stderr, "conclaved: %s\n", abridged_message(error.message).c_str());
   return status;
 }
@@ -194,6 +195,7 @@ std::optional<std::string> next_signal(int signal_fd, int failure_fd, int timeou
 // From now on, a second signal ends the process at once.
 void begin_stopping(const std::string& signal, Log& log) {
   log.info("stopping", {{"signal", signal}});
+  flush_logs();
   const sigset_t set = ending_signals();
   pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
 }
@@ -409,6 +411,7 @@ int main(int argc, char** argv, char** envp) {
   using namespace conclave::server;  // NOLINT: the program's own names
   conclave::serve_as_first_process();
   conclave::exit_on_shortage("conclaved");
+  flush_logs_at_crash();
   const int signal_fd = take_signals();
   // Debian's gRPC searches for deadlocks in every lock, which costs a tenth of a call.
   conclave::client::turn_off_deadlock_search();

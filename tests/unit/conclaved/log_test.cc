@@ -1,5 +1,8 @@
 #include "conclave/conclaved/log.h"
 
+#include <csignal>
+#include <cstdlib>
+#include <exception>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -71,6 +74,18 @@ TEST(Log, ABlockedOutputBlocksNoCallerAndLosesNoLine) {
     EXPECT_TRUE(line.ends_with("x" + std::to_string(i))) << i;
   }
   std::filesystem::remove(path);
+}
+
+TEST(LogDeathTest, TheLastLineIsWrittenBeforeACrash) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  const auto log_and = [](void (*crash)()) {
+    flush_logs_at_crash();
+    const auto log = Log::open({LogLevel::info, LogFormat::console, {"stderr"}});
+    for (int i = 0; i < 100; ++i) (*log)->warn("line " + std::to_string(i));
+    crash();
+  };
+  EXPECT_EXIT(log_and([] { std::abort(); }), testing::KilledBySignal(SIGABRT), "line 99");
+  EXPECT_EXIT(log_and([] { std::terminate(); }), testing::KilledBySignal(SIGABRT), "line 99");
 }
 
 TEST(Log, WritesWhatItsLevelAllows) {
