@@ -209,7 +209,8 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
                                             RevocationKeeper& revocations) {
   using Clock = std::chrono::steady_clock;
   bool ready = false;
-  auto patient_until = Clock::now() + std::chrono::seconds(5);
+  auto check_due = Clock::now() + std::chrono::seconds(1);
+  auto warning_due = Clock::now() + std::chrono::seconds(5);
   while (true) {
     if (!ready && node.is_ready()) {
       ready = true;
@@ -220,8 +221,8 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
                                                   {"data_dir", config.node.data_dir},
                                                   {"version", CONCLAVE_VERSION}});
     }
-    if (!ready && Clock::now() >= patient_until) {
-      patient_until = Clock::time_point::max();
+    if (!ready && Clock::now() >= warning_due) {
+      warning_due = Clock::time_point::max();
       const bool is_learner = node.is_learner() && node.has_leader();
       log.warn(is_learner
                    ? "not ready yet: this learner is not promoted"
@@ -230,7 +231,11 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
       manager.tell(is_learner ? "STATUS=waiting to be promoted"
                               : "STATUS=there is no leader; waiting for a majority of the members");
     }
-    if (ready) revocations.check(&node, certificates.own_certificates());
+    // A member without a quorum can store no revocation, but must enforce those of its file.
+    if (ready || Clock::now() >= check_due) {
+      check_due = Clock::now() + std::chrono::seconds(1);
+      revocations.check(ready ? &node : nullptr, certificates.own_certificates());
+    }
     constexpr int kReadyPoll_ms = 10;
     const int timeout_ms = ready ? CertificateMonitor::kCheckInterval_ms : kReadyPoll_ms;
     auto signal = next_signal(signal_fd, failure.event_fd(), timeout_ms, certificates);

@@ -32,8 +32,8 @@ class RevocationKeeper {
   // Reads the revocation files, or fails with Errc::io. Call this before any port starts serving.
   Result<void> load();
   // Rereads --revocation-file, retries a failed write of the data directory's file, and asks `node`
-  // to store the revocations that the store lacks. `node` is null for a proxy. `own_certificates`
-  // are the certificates that this server presents, in PEM form.
+  // to store the revocations that the store lacks. `node` is null for a proxy, and while it
+  // is not ready. `own_certificates` are the certificates that this server presents, in PEM form.
   void check(front::RequestHandler* node, const std::vector<std::string>& own_certificates);
 
   // Enforces and saves the revocations among `roles`, which must name all roles in the store.

@@ -241,7 +241,10 @@ void Http1Session::begin_response(std::string& out) {
   if (exchange_->is_finished_ && !parser_->is_done()) is_last_ = true;
   out.append(std::exchange(head_, {}));
   if (is_complete) {
-    out.append("content-length: ").append(std::to_string(exchange_->body_.size())).append("\r\n");
+    // The response to HEAD has no body, and its length would have to be that of the body of GET.
+    if (parser_->head().find(":method") != "HEAD") {
+      out.append("content-length: ").append(std::to_string(exchange_->body_.size())).append("\r\n");
+    }
   } else if (is_chunked_) {
     out.append("transfer-encoding: chunked\r\n");
   }
