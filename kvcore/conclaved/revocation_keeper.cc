@@ -8,7 +8,6 @@
 #include "conclave/api/revocation_report.h"
 #include "conclave/base/os/file.h"
 #include "conclave/base/text/split.h"
-#include "conclave/wal/disk.h"
 
 namespace conclave::server {
 namespace {
@@ -22,13 +21,6 @@ bool covers_any(const tls::RevocationList& list, const std::vector<std::string>&
     const auto facts = tls::facts_in(pem);
     return facts && !list.covering(*facts).empty();
   });
-}
-
-Result<void> replace_durably(const std::filesystem::path& path, const std::string& text) {
-  const std::filesystem::path fresh = path.string() + ".new";
-  if (Result<void> written = write_synced(fresh, text); !written) return written;
-  if (Result<void> renamed = rename_over(fresh, path); !renamed) return renamed;
-  return wal::PosixDisk().sync_directory(path.parent_path());
 }
 
 }  // namespace
@@ -98,7 +90,7 @@ void RevocationKeeper::save() {
     news = all->missing_from(saved_);
   }
   if (news.empty()) return;
-  const Result<void> written = replace_durably(kept_path_, all->encode());
+  const Result<void> written = replace_durably(kept_path_, all->encode(), 0600);
   note_trouble(write_trouble_,
                written ? "" : "revocations cannot be saved: " + written.error().message);
   if (!written) return;

@@ -55,11 +55,6 @@ Result<void> rename(const std::string& from, const std::string& to) {
   return {};
 }
 
-std::string parent_of(const std::string& path) {
-  const fs::path parent = fs::path(path).parent_path();
-  return parent.empty() ? "." : parent.string();
-}
-
 std::string with_checksum(std::string bytes) {
   append_le(bytes, crc32c(bytes));
   return bytes;
@@ -166,7 +161,7 @@ Result<void> DataDirectory::make() const {
   }
   // An earlier process may have made the directory and ended before it synced the parent. Errors
   // are ignored, since this user may not be allowed to open the parent.
-  if (was_there) (void)disk.sync_directory(parent_of(path_));
+  if (was_there) (void)sync_directory_of(path_);
   return {};
 }
 
@@ -268,11 +263,7 @@ Result<std::optional<std::string>> DataDirectory::read_member() const {
 }
 
 Result<void> DataDirectory::write_member(const std::string& bytes) const {
-  // Writes a new file and renames it, so that a crash leaves either the old or the new one.
-  const std::string fresh = member() + ".new";
-  if (Result<void> written = write_durably(fresh, with_checksum(bytes)); !written) return written;
-  if (Result<void> renamed = rename(fresh, member()); !renamed) return renamed;
-  return wal::PosixDisk().sync_directory(path_);
+  return replace_durably(member(), with_checksum(bytes), 0600);
 }
 
 std::function<Result<void>()> DataDirectory::presence_check() const {
@@ -396,12 +387,15 @@ Result<bool> DataDirectory::has(Mark mark) const {
   return exists(path_of(mark));
 }
 
+std::string DataDirectory::banishment() const {
+  std::string text = read_file(path_of(Mark::removed)).value_or("");
+  return text == "1\n" ? "" : text;
+}
+
 void DataDirectory::record_revision(std::int64_t revision) const {
   if (revision < api::kRevisionBump) return;
-  // Writes a new file and renames it, so that a full disk or a crash leaves the old one.
-  const std::string file = path_of(Mark::revision);
-  if (!write_durably(file + ".new", std::to_string(revision) + "\n")) return;
-  if (rename(file + ".new", file)) static_cast<void>(wal::PosixDisk().sync_directory(path_));
+  static_cast<void>(
+      replace_durably(path_of(Mark::revision), std::to_string(revision) + "\n", 0600));
 }
 
 Result<void> DataDirectory::mark_alone() const {

@@ -104,6 +104,8 @@ class DataDirectory {
   Result<void> mark_banished(const std::string& reason) const {
     return write_durably(path_of(Mark::removed), reason);
   }
+  // The reason that mark_banished() has recorded; empty if `removed` is a plain mark, or absent.
+  std::string banishment() const;
   // Sets `alone`, and clears `removed` and `halted`.
   Result<void> mark_alone() const;
   // Sets `repairing`. An existing mark is not rewritten, so a crash cannot lose it.

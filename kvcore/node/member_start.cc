@@ -141,7 +141,7 @@ Error Start::lacks(const std::string& what) const {
 
 Error Start::removed() const {
   const std::string mark = directory_.path_of(Mark::removed);
-  if (const std::string reason = read_file(mark).value_or(""); reason.size() > sizeof("1\n")) {
+  if (const std::string reason = directory_.banishment(); !reason.empty()) {
     return {Errc::refused, "this member stays stopped while " + mark +
                                " exists, and keeps its data, because " + reason};
   }
