@@ -12,6 +12,7 @@
 
 #include "conclave/api/limits.h"
 #include "conclave/base/check.h"
+#include "conclave/base/overloaded.h"
 #include "conclave/base/text/format.h"
 #include "conclave/replica/membership/cluster_start.h"
 #include "conclave/replica/membership/promotion.h"
@@ -226,8 +227,11 @@ Result<void> Replica::check_may_run(Instant now) {
   return {};
 }
 
+// The order of the steps lets one turn do all that it can: a step comes after those that make its
+// work, so that nothing waits for the next turn.
 Result<void> Replica::process(Instant now) {
   if (Result<void> may_run = check_may_run(now); !may_run) return may_run;
+  // Settle who leads first, because every proposal and read below is addressed to the leader.
   elections_.replace_leader(now);
   notice_leader(now);
   callers_.note_time(now);
@@ -237,8 +241,8 @@ Result<void> Replica::process(Instant now) {
   recovery_.proceed(now);
   level_upgrade_.proceed(now);
   backlog_.begin_slice();
-  // If this member learns of a leader in the first round, a second one sends the parked writes to
-  // it.
+  // Give Raft all proposals and reads before taking its output, so that they share a log write and
+  // a round of messages. A second round sends the parked writes to a leader that the first found.
   for (int round = 0; round == 0 || (round == 1 && core_.may_send() && proposals_.has_parked());
        ++round) {
     proposals_.send_parked(now);
@@ -250,6 +254,7 @@ Result<void> Replica::process(Instant now) {
     while (core_.raft.has_ready() || backlog_.can_continue()) {
       if (core_.raft.has_ready()) take_ready(now);
       if (Result<void> applied = apply_slice(now); !applied) return applied;
+      // Applied entries let these waiting calls go on, which may give Raft more to do.
       proposals_.send_delayed(now);
       callers_.go_on(now);
       reads_.serve_confirmed(now);
@@ -257,6 +262,7 @@ Result<void> Replica::process(Instant now) {
       reads_.begin_round(now);
     }
   }
+  // These steps only look at the state, so they run once, after it has stopped changing.
   readiness_.proceed();
   members_.answer_moves();
   turns_.answer_removal_notice();
@@ -266,6 +272,7 @@ Result<void> Replica::process(Instant now) {
   reads_.step(now);
   // Reads and watchers may have met a damaged record; a failed store gives no batch.
   if (core_.state.store().failure()) return *core_.state.store().failure();
+  // The batch comes after all that changes the store, so that it holds the whole turn.
   compactions_.remove_some();
   checkpoints_.take_batch(now);
   checkpoints_.begin_defragmentation();
@@ -432,35 +439,34 @@ void Replica::receive(raft::NodeId from, std::uint64_t data_incarnation, PeerCon
   if (is_for_leader(content) && core_.state.membership().find(from) == nullptr) return;
   members_.contacts().heard(from, now);
   paths_.received(from, content);
-  if (auto* message = std::get_if<raft::Message>(&content)) {
-    // A snapshot comes with its bytes; see snapshot_arrived().
-    if (message->from != from || message->kind == raft::MessageKind::snapshot) return;
-    if (!histories_.accepts(*message, data_incarnation)) return;
-    // Drop the append while the store lags. The leader resends the entries after a heartbeat.
-    if (!message->entries.empty() && proposals_.must_wait_for_store()) return;
-    backlog_.note_leader_commit(*message);
-    leases_.note_leader_time(*message);
-    elections_.note_leaving(*message);
-    elections_.give_way(*message, now);
-    if (recovery_.accepts(*message, now)) core_.raft.step(std::move(*message));
-  } else if (auto* forward = std::get_if<Forward>(&content)) {
-    proposals_.receive(from, std::move(*forward), now);
-  } else if (const auto* refused = std::get_if<ForwardRefused>(&content)) {
-    if (refused->incarnation != core_.options.incarnation) return;
-    quota_.settled(refused->sequence);
-    leases_.refused(refused->sequence);
-    proposals_.receive(*refused);
-  } else if (const auto* question = std::get_if<HashQuestion>(&content)) {
-    corruption_.receive(from, *question, now);
-  } else if (const auto* answer = std::get_if<HashAnswer>(&content)) {
-    corruption_.receive(from, *answer);
-  } else if (const auto* notice = std::get_if<RemovalNotice>(&content)) {
-    notice->is_answer ? members_.may_remove(from) : turns_.prepare_for_removal(from, now);
-  } else if (const auto* report = std::get_if<LinkReport>(&content)) {
-    readiness_.receive(from, *report);
-  } else {
-    core_.raft.reset_progress(from);
-  }
+  const Overloaded receivers{
+      [&](raft::Message& message) {
+        // A snapshot comes with its bytes; see snapshot_arrived().
+        if (message.from != from || message.kind == raft::MessageKind::snapshot) return;
+        if (!histories_.accepts(message, data_incarnation)) return;
+        // Drop the append while the store lags. The leader resends the entries after a heartbeat.
+        if (!message.entries.empty() && proposals_.must_wait_for_store()) return;
+        backlog_.note_leader_commit(message);
+        leases_.note_leader_time(message);
+        elections_.note_leaving(message);
+        elections_.give_way(message, now);
+        if (recovery_.accepts(message, now)) core_.raft.step(std::move(message));
+      },
+      [&](Forward& forward) { proposals_.receive(from, std::move(forward), now); },
+      [&](const ForwardRefused& refused) {
+        if (refused.incarnation != core_.options.incarnation) return;
+        quota_.settled(refused.sequence);
+        leases_.refused(refused.sequence);
+        proposals_.receive(refused);
+      },
+      [&](LogLost) { core_.raft.reset_progress(from); },
+      [&](const HashQuestion& question) { corruption_.receive(from, question, now); },
+      [&](const HashAnswer& answer) { corruption_.receive(from, answer); },
+      [&](RemovalNotice notice) {
+        notice.is_answer ? members_.may_remove(from) : turns_.prepare_for_removal(from, now);
+      },
+      [&](const LinkReport& report) { readiness_.receive(from, report); }};
+  std::visit(receivers, content);
 }
 
 void Replica::peer_unreachable(raft::NodeId peer) {
