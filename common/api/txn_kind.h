@@ -13,4 +13,9 @@ bool has_put(const etcdserverpb::TxnRequest& request);
 // Whether it has only ranges, each of which asks for a serializable read.
 bool is_serializable(const etcdserverpb::TxnRequest& request);
 
+inline bool has_revision_filter(const etcdserverpb::RangeRequest& request) {
+  return request.min_mod_revision() != 0 || request.max_mod_revision() != 0 ||
+         request.min_create_revision() != 0 || request.max_create_revision() != 0;
+}
+
 }  // namespace conclave::api

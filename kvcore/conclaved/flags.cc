@@ -396,8 +396,8 @@ void read_proxy(FlagReader& values, Config& config) {
     const auto parsed = client::parse_endpoint(endpoint);
     if (!parsed) values.fail_flag(kProxy, parsed.error().message);
     for (const Url& listener : config.front.listen_urls) {
-      if (!parsed || !reaches(*parsed, listener)) continue;
-      values.fail_flag(kProxy, kProxyListensThere);
+      if (!parsed || !reaches(*parsed, listener, own_ips())) continue;
+      values.fail_flag(kProxy, "the proxy itself listens there; see --listen-client-urls");
     }
   }
   proxy.read_age_max = values.get(kProxyMaxAge);

@@ -7,12 +7,10 @@
 #include <cstdlib>
 #include <ctime>
 #include <memory>
-#include <mutex>
 #include <string_view>
 #include <utility>
 
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
@@ -21,15 +19,15 @@
 #include "conclave/base/os/host_identity.h"
 #include "conclave/base/os/program_start.h"
 #include "conclave/base/os/resources.h"
+#include "conclave/base/os/signal_mask.h"
+#include "conclave/base/os/stop.h"
 #include "conclave/base/os/this_machine.h"
-#include "conclave/base/os/unique_fd.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/input_limits.h"
 #include "conclave/client/grpc/process_settings.h"
 #include "conclave/conclaved/certificate_monitor.h"
 #include "conclave/conclaved/flags.h"
 #include "conclave/conclaved/log.h"
-#include "conclave/conclaved/own_store.h"
 #include "conclave/conclaved/revocation_keeper.h"
 #include "conclave/conclaved/service_manager.h"
 #include "conclave/conclaved/waiting_handler.h"
@@ -52,41 +50,26 @@ int complain(const Error& error, ExitStatus status = kCannotServe) {
   return status;
 }
 
-// Passes the first failure of the node from the node's thread to the main thread.
+// Passes the failure of the node, which reports at most one, from its thread to the main thread.
 class FailureMail {
  public:
   void post(const Error& error) {
-    {
-      const std::lock_guard lock(mutex_);
-      if (!error_) error_ = error;
-    }
-    eventfd_write(event_.get(), 1);
+    result_ = error;
+    posted_.request_stop();
   }
-  std::optional<Error> error() {
-    const std::lock_guard lock(mutex_);
-    return error_;
-  }
-  int event_fd() const { return event_.get(); }
+  Result<void> result() const { return posted_.stop_requested() ? result_ : Result<void>(); }
+  int event_fd() const { return event_.fd(); }
 
  private:
-  const UniqueFd event_{needed_descriptor(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))};
-  std::mutex mutex_;
-  std::optional<Error> error_;
+  Result<void> result_;
+  std::stop_source posted_;
+  const StopEvent event_{posted_.get_token()};
 };
-
-sigset_t ending_signals() {
-  sigset_t set;
-  sigemptyset(&set);
-  sigaddset(&set, SIGTERM);
-  sigaddset(&set, SIGINT);
-  return set;
-}
 
 // Blocks SIGHUP and the signals that end the program, in this thread and all that it starts.
 // Returns a file descriptor that reads them.
 int take_signals() {
-  sigset_t set = ending_signals();
-  sigaddset(&set, SIGHUP);
+  const sigset_t set = signal_set({SIGTERM, SIGINT, SIGHUP});
   pthread_sigmask(SIG_BLOCK, &set, nullptr);
   struct sigaction ignore {};
   ignore.sa_handler = SIG_IGN;
@@ -196,7 +179,7 @@ std::optional<std::string> next_signal(int signal_fd, int failure_fd, int timeou
 void begin_stopping(const std::string& signal, Log& log) {
   log.info("stopping", {{"signal", signal}});
   flush_logs();
-  const sigset_t set = ending_signals();
+  const sigset_t set = signal_set({SIGTERM, SIGINT});
   pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
 }
 
@@ -239,30 +222,14 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
     constexpr int kReadyPoll_ms = 10;
     const int timeout_ms = ready ? CertificateMonitor::kCheckInterval_ms : kReadyPoll_ms;
     auto signal = next_signal(signal_fd, failure.event_fd(), timeout_ms, certificates);
-    if (signal || failure.error()) return signal;
+    if (signal || !failure.result()) return signal;
   }
-}
-
-// Checks again with this host's IP addresses, which the flag check lacks for wildcard listeners.
-Result<void> check_not_own_store(const std::vector<std::string>& endpoints,
-                                 const std::vector<Url>& listeners) {
-  const std::vector<std::string> own = own_ips();
-  for (const std::string& endpoint : endpoints) {
-    const auto store = client::parse_endpoint(endpoint);
-    for (const Url& listener : listeners) {
-      if (!store || !reaches(*store, listener, own)) continue;
-      return Error{Errc::invalid_argument, "--proxy=" + endpoint + ": " + kProxyListensThere};
-    }
-  }
-  return {};
 }
 
 // Serves from the store of another cluster: there is no node, and no data.
 int serve_as_proxy(const Config& config, int signal_fd, Log& log, CertificateMonitor& certificates,
                    RevocationKeeper& revocations) {
   const ServiceManager manager(std::getenv("NOTIFY_SOCKET"));
-  const Result<void> apart = check_not_own_store(config.proxy->endpoints, config.front.listen_urls);
-  if (!apart) return complain(apart.error(), kWrongFlags);
   Result<std::unique_ptr<proxy::Proxy>> proxy = proxy::Proxy::start(*config.proxy);
   if (!proxy) return complain(proxy.error());
   Result<std::unique_ptr<front::Front>> front = front::Front::listen(config.front, **proxy);
@@ -393,12 +360,12 @@ int serve(Config config, int signal_fd) {
     // Start the leadership transfer while the front can still respond to pending proposals.
     (*front)->shutdown(kDrainTimeout, [&node] { node->begin_stop(); });
   } else {
-    log.error("the node failed", {{"error", failure.error()->message}});
+    log.error("the node failed", {{"error", failure.result().error().message}});
     (*front)->shutdown(std::chrono::seconds(0));
   }
   node->stop();
-  if (const auto error = failure.error()) {
-    if (signal) log.error("the node failed while stopping", {{"error", error->message}});
+  if (const Result<void> result = failure.result(); !result) {
+    if (signal) log.error("the node failed while stopping", {{"error", result.error().message}});
     return kCannotServe;
   }
   log.info("stopped");

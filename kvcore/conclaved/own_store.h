@@ -11,14 +11,11 @@
 
 namespace conclave::server {
 
-inline constexpr const char* kProxyListensThere =
-    "the proxy itself listens there; see --listen-client-urls";
-
 // Returns true if the proxy's upstream `store` is its own `listener`. The proxy would then forward
 // a request to itself until memory is full. Host names are not resolved, so some loops are missed.
-// `own` lists this host's addresses, if they are known.
+// `own` lists this host's addresses.
 inline bool reaches(const client::Endpoint& store, const Url& listener,
-                    std::span<const std::string> own = {}) {
+                    std::span<const std::string> own) {
   if (!store.socket_path.empty() || store.port != listener.port) return false;
   const std::string target = normalized_host(store.host);
   const std::string bound = normalized_host(listener.host);

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "conclave/api/txn_kind.h"
 #include "conclave/client/core/refusals.h"
 
 namespace conclave::proxy {
@@ -22,9 +23,7 @@ constexpr Duration kListTimeout = std::chrono::seconds(60);
 
 bool is_unfiltered_in_key_order(const RangeRequest& request) {
   return request.sort_target() == RangeRequest::KEY &&
-         request.sort_order() != RangeRequest::DESCEND && request.min_mod_revision() == 0 &&
-         request.max_mod_revision() == 0 && request.min_create_revision() == 0 &&
-         request.max_create_revision() == 0;
+         request.sort_order() != RangeRequest::DESCEND && !api::has_revision_filter(request);
 }
 
 std::uint64_t listed_bytes(const mvccpb::KeyValue& record) {

@@ -7,6 +7,7 @@
 
 #include "conclave/api/calls.h"
 #include "conclave/api/rpc.pb.h"
+#include "conclave/api/txn_kind.h"
 #include "conclave/front/calls/streams.h"
 #include "conclave/front/grpc/grpc_call.h"
 #include "conclave/front/memory/call_room.h"
@@ -18,11 +19,6 @@ using etcdserverpb::RangeRequest;
 
 constexpr std::uint64_t kPartBytes = 512 << 10;  // the approximate size of one part
 constexpr std::int64_t kPartKeysMax = 8192;
-
-bool has_filter(const RangeRequest& request) {
-  return request.min_mod_revision() != 0 || request.max_mod_revision() != 0 ||
-         request.min_create_revision() != 0 || request.max_create_revision() != 0;
-}
 
 // KV.RangeStream: sends a range in parts, which the client merges. Each part is read when the
 // previous one is sent, and all at the revision of the first. So no member ever has the whole range
@@ -49,7 +45,7 @@ class RangeStreamCall final : public GrpcCall {
       return end(
           {api::StatusCode::unimplemented, "RangeStream does not support custom sort orders"});
     }
-    if (has_filter(request_)) {
+    if (api::has_revision_filter(request_)) {
       return end({api::StatusCode::unimplemented, "RangeStream does not support revision filters"});
     }
     limit_ = std::max<std::int64_t>(request_.limit(), 0);

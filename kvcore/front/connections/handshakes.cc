@@ -18,16 +18,6 @@ constexpr std::chrono::milliseconds kLookPause{500};
 // The shortest time between two reports of refused connections. A port scan must not fill the log.
 constexpr std::chrono::seconds kRefusalPause{1};
 
-// Returns "" if the client merely closed the connection.
-std::string reason_of_failure(const SSL* ssl) {
-  const int reason = ERR_GET_REASON(ERR_peek_error());
-  const char* flags = reason == SSL_R_UNSUPPORTED_PROTOCOL
-                          ? " (--tls-min-version, --tls-max-version)"
-                      : reason == SSL_R_NO_SHARED_CIPHER ? " (--cipher-suites)"
-                                                         : "";
-  return tls::explain_failure(*ssl) + flags;
-}
-
 }  // namespace
 
 Handshakes::Handshake::Handshake(Handshakes& all, int fd)
@@ -65,7 +55,7 @@ void Handshakes::Handshake::on_ready(std::uint32_t) {
   }
   const int error = SSL_get_error(ssl_.get(), result);
   if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE) return;
-  all_.refuse(reason_of_failure(ssl_.get()));
+  all_.refuse(tls::explain_failure(*ssl_));
   end();
 }
 
@@ -102,7 +92,7 @@ void Handshakes::look_after() {
 }
 
 void Handshakes::refuse(const std::string& why) {
-  if (why.empty()) return;
+  if (why.empty()) return;  // the client merely closed the connection
   outcomes_.on_cut(Cut::failed_handshake);
   const Time now = loop_.timers().now();
   if (!outcomes_.on_refused || now - refused_at_ < kRefusalPause) return;

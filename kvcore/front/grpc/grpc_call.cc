@@ -287,20 +287,12 @@ void GrpcCall::take_compressed(std::string_view message) {
   on_message(*bytes);
 }
 
-void GrpcCall::reply(std::string frame) {
+void GrpcCall::reply(std::string frame, std::shared_ptr<const std::string> rest) {
   if (is_ended_ || (terms().is_endless && turns_away())) return;
   ++counts_->sent;
-  counts_->sent_bytes += frame.size() - kFrameHeadBytes;
+  counts_->sent_bytes += frame.size() + (rest ? rest->size() : 0) - kFrameHeadBytes;
   if (!std::exchange(has_replied_, true)) respond({kStatus, kContentType});
-  send(std::move(frame));
-}
-
-void GrpcCall::reply(std::string frame_and_part, std::shared_ptr<const std::string> rest) {
-  if (is_ended_ || (terms().is_endless && turns_away())) return;
-  ++counts_->sent;
-  counts_->sent_bytes += frame_and_part.size() + (rest ? rest->size() : 0) - kFrameHeadBytes;
-  if (!std::exchange(has_replied_, true)) respond({kStatus, kContentType});
-  send(std::move(frame_and_part), std::move(rest));
+  send(std::move(frame), std::move(rest));
 }
 
 void GrpcCall::reply(std::vector<std::string> chunks) {

@@ -97,10 +97,8 @@ class GrpcCall : public Exchange,
   void hold_back() { is_held_back_ = true; }
   void read_on();
 
-  // Sends a framed message. The second form takes the end of the frame by reference, since many
-  // calls may send the same bytes.
-  void reply(std::string frame);
-  void reply(std::string frame_and_part, std::shared_ptr<const std::string> rest);
+  // Sends a framed message. Its end may come as `rest`, since many calls may send the same bytes.
+  void reply(std::string frame, std::shared_ptr<const std::string> rest = nullptr);
   // The same for a frame in chunks.
   void reply(std::vector<std::string> chunks);
   // Ends the call after its replies. If called again, it does nothing: the first status counts.

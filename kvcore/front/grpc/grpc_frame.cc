@@ -3,15 +3,12 @@
 #include <cstdint>
 #include <tuple>
 
+#include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
 
 namespace conclave::front {
 std::size_t message_bytes(std::string_view frame) {
-  std::size_t size = 0;
-  for (std::size_t i = 1; i < kFrameHeadBytes; ++i) {
-    size = size << 8 | static_cast<unsigned char>(frame[i]);
-  }
-  return size;
+  return ByteReader(frame.substr(1)).be<std::uint32_t>().value();
 }
 
 namespace {

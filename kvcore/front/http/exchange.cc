@@ -7,13 +7,6 @@
 
 namespace conclave::front {
 
-void Exchange::send(std::string bytes) {
-  if (!is_open()) return;
-  const std::size_t before = body_.held_bytes();
-  body_.add(std::move(bytes));
-  carrier_->on_more(*this, body_.held_bytes() - before);
-}
-
 void Exchange::send(std::string own, std::shared_ptr<const std::string> shared) {
   if (!is_open()) return;
   const std::size_t before = body_.held_bytes();

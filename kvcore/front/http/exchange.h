@@ -78,8 +78,7 @@ class Exchange {
   void respond(std::span<const HeaderField> fields) {
     if (is_open()) carrier_->on_answer(*this, fields, true);
   }
-  void send(std::string bytes);
-  void send(std::string own, std::shared_ptr<const std::string> shared);
+  void send(std::string own, std::shared_ptr<const std::string> shared = nullptr);
   // Ends the response, once the body is sent, with up to two trailers.
   void finish(std::initializer_list<HeaderField> trailers);
   // Sends the whole response, which has no body.

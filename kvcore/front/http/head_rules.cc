@@ -61,27 +61,14 @@ void HeadRules::add_pseudo(std::string_view name, std::string_view value) {
 // HTTP/2 forbids fields that describe the connection, since they could mislead a proxy that passes
 // the request on by HTTP/1.1.
 bool HeadRules::allows(std::string_view name, std::string_view value) {
-  switch (name.size()) {
-    case 2:
-      return name != "te" || value == "trailers";
-    case 7:
-      return name != "upgrade";
-    case 10:
-      return name != "connection" && name != "keep-alive";
-    case 14: {
-      if (name != "content-length") return true;
-      const auto length = parse_integer<std::uint64_t>(value);
-      if (!length || content_length_.value_or(*length) != *length) return false;
-      content_length_ = length;
-      return true;
-    }
-    case 16:
-      return name != "proxy-connection";
-    case 17:
-      return name != "transfer-encoding";
-    default:
-      return true;
+  if (name == "te") return value == "trailers";
+  if (name == "content-length") {
+    const auto length = parse_integer<std::uint64_t>(value);
+    if (!length || content_length_.value_or(*length) != *length) return false;
+    content_length_ = length;
   }
+  return name != "upgrade" && name != "connection" && name != "keep-alive" &&
+         name != "proxy-connection" && name != "transfer-encoding";
 }
 
 bool HeadRules::is_kept() const {

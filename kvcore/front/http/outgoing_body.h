@@ -14,15 +14,11 @@ namespace conclave::front {
 // copied until they are sent.
 class OutgoingBody {
  public:
-  void add(std::string bytes) {
-    if (bytes.empty()) return;
-    size_ += bytes.size();
-    pieces_.push_back({std::move(bytes), nullptr});
-    held_bytes_ += weigh(pieces_.back());
-  }
-  // Appends `own` and then `shared`. At least one of them must be non-empty.
-  void add(std::string own, std::shared_ptr<const std::string> shared) {
-    size_ += own.size() + shared->size();
+  // Appends `own`, and then `shared`, which may be null.
+  void add(std::string own, std::shared_ptr<const std::string> shared = nullptr) {
+    const std::size_t bytes = own.size() + (shared ? shared->size() : 0);
+    if (bytes == 0) return;
+    size_ += bytes;
     pieces_.push_back({std::move(own), std::move(shared)});
     held_bytes_ += weigh(pieces_.back());
   }

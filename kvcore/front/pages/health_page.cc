@@ -7,6 +7,7 @@
 
 #include "conclave/api/calls.h"
 #include "conclave/api/stall.h"
+#include "conclave/base/printing.h"
 #include "conclave/base/text/split.h"
 #include "conclave/front/calls/question.h"
 #include "conclave/front/json/json_message.h"
@@ -23,30 +24,10 @@ const std::array<Probe, 2>& probes() {
   static const std::array<Probe, 2> kProbes{{
       {"/livez", {Check::serializable_read}},
       {"/readyz",
-       {Check::non_learner, Check::corruption, Check::serializable_read, Check::linearizable_read,
-        Check::cluster_joined}},
+       {Check::non_learner, Check::data_corruption, Check::serializable_read,
+        Check::linearizable_read, Check::cluster_joined}},
   }};
   return kProbes;
-}
-
-std::string_view name_of(Check check) {
-  switch (check) {
-    case Check::leader:
-      return "leader";
-    case Check::no_space:
-      return "NOSPACE";
-    case Check::corruption:
-      return "data_corruption";
-    case Check::non_learner:
-      return "non_learner";
-    case Check::serializable_read:
-      return "serializable_read";
-    case Check::linearizable_read:
-      return "linearizable_read";
-    case Check::cluster_joined:
-      return "cluster_joined";
-  }
-  return "";
 }
 
 bool has_parameter(std::string_view query, std::string_view parameter) {
@@ -74,7 +55,7 @@ Asked asked_by(std::string_view path) {
   for (const Probe& probe : probes()) {
     if (path == probe.path) return {&probe};
     for (const Check check : probe.checks) {
-      if (path == std::string(probe.path) + "/" + std::string(name_of(check))) {
+      if (path == std::string(probe.path) + "/" + std::string(enumerator_name(check))) {
         return {&probe, check};
       }
     }
@@ -138,7 +119,7 @@ std::string HealthPage::failure_of(Check check) const {
       return status_.leader() == 0 ? "RAFT NO LEADER" : "";
     case Check::no_space:
       return has_alarm("alarm:NOSPACE") ? "ALARM NOSPACE" : "";
-    case Check::corruption:
+    case Check::data_corruption:
       return has_alarm("alarm:CORRUPT") ? "ALARM CORRUPT" : "";
     case Check::non_learner:
       return status_.islearner() ? "not supported for learner" : "";
@@ -159,14 +140,15 @@ bool HealthPage::has(std::string_view path) {
 std::vector<Check> HealthPage::probe_checks() const {
   const Asked asked = asked_by(path_);
   std::vector<Check> checks = asked.check ? std::vector{*asked.check} : asked.probe->checks;
-  std::erase_if(checks, [this](Check check) { return is_excluded(query_, name_of(check)); });
+  std::erase_if(checks,
+                [this](Check check) { return is_excluded(query_, enumerator_name(check)); });
   return checks;
 }
 
 std::vector<Check> HealthPage::health_checks() const {
   std::vector<Check> checks;
   if (!is_excluded(query_, "NOSPACE")) checks.push_back(Check::no_space);
-  if (!is_excluded(query_, "CORRUPT")) checks.push_back(Check::corruption);
+  if (!is_excluded(query_, "CORRUPT")) checks.push_back(Check::data_corruption);
   // With this parameter the response is about this member alone, whether or not there is a leader.
   const bool is_alone = has_parameter(query_, "serializable=true");
   if (!is_alone) checks.push_back(Check::leader);
@@ -188,7 +170,7 @@ void HealthPage::answer_probe() {
   std::string lines;
   bool is_fine = true;
   for (std::size_t i = 0; i < checks_.size(); ++i) {
-    const std::string name(name_of(checks_[i]));
+    const std::string name(enumerator_name(checks_[i]));
     const std::string& failure = failures_[i];
     is_fine = is_fine && failure.empty();
     // etcd does not have this check, so a member that passes it gives exactly etcd's text.

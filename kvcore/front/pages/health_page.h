@@ -11,11 +11,11 @@
 
 namespace conclave::front {
 
-// One aspect of a member's health.
+// One aspect of a member's health. /livez and /readyz call it by its enumerator's name.
 enum class Check {
   leader,
   no_space,
-  corruption,
+  data_corruption,
   non_learner,
   serializable_read,
   linearizable_read,

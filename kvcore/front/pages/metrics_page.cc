@@ -1,8 +1,8 @@
 #include "conclave/front/pages/metrics_page.h"
 
+#include <chrono>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 
 #include <sys/resource.h>
 #include <unistd.h>
@@ -33,24 +33,8 @@ void write_status(const etcdserverpb::StatusResponse& status, MetricsText& text)
 }
 
 // The moment at which this process began, in seconds since 1970.
-double start_time_s() {
-  constexpr int kFieldsBefore = 19;  // after the name, which ends with the last parenthesis
-  std::ifstream stat("/proc/self/stat");
-  std::string line;
-  std::getline(stat, line);
-  std::istringstream fields(line.substr(line.rfind(')') + 1));
-  std::string field;
-  for (int i = 0; i < kFieldsBefore; ++i) fields >> field;
-  double ticks = 0;
-  fields >> ticks;
-  std::ifstream system("/proc/stat");
-  while (std::getline(system, line)) {
-    if (line.starts_with("btime ")) {
-      return std::stod(line.substr(6)) + ticks / static_cast<double>(sysconf(_SC_CLK_TCK));
-    }
-  }
-  return 0;
-}
+const double kStartTime_s =
+    std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
 
 void write_process(MetricsText& text) {
   rusage usage{};
@@ -73,7 +57,7 @@ void write_process(MetricsText& text) {
   const auto page_bytes = static_cast<double>(sysconf(_SC_PAGESIZE));
   text.gauge("process_virtual_memory_bytes", "Size of the address space.", pages * page_bytes);
   text.gauge("process_resident_memory_bytes", "Resident memory.", resident_pages * page_bytes);
-  text.gauge("process_start_time_seconds", "Start, in seconds since 1970.", start_time_s());
+  text.gauge("process_start_time_seconds", "Start, in seconds since 1970.", kStartTime_s);
 }
 
 }  // namespace

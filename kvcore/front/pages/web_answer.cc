@@ -6,35 +6,11 @@
 namespace conclave::front {
 
 std::string_view http_status(api::StatusCode code) {
-  switch (code) {
-    case api::StatusCode::ok:
-      return "200";
-    case api::StatusCode::cancelled:
-      return "499";
-    case api::StatusCode::invalid_argument:
-    case api::StatusCode::failed_precondition:
-    case api::StatusCode::out_of_range:
-      return "400";
-    case api::StatusCode::deadline_exceeded:
-      return "504";
-    case api::StatusCode::not_found:
-      return "404";
-    case api::StatusCode::already_exists:
-    case api::StatusCode::aborted:
-      return "409";
-    case api::StatusCode::permission_denied:
-      return "403";
-    case api::StatusCode::unauthenticated:
-      return "401";
-    case api::StatusCode::resource_exhausted:
-      return "429";
-    case api::StatusCode::unimplemented:
-      return "501";
-    case api::StatusCode::unavailable:
-      return "503";
-    default:
-      return "500";
-  }
+  // In the order of api::kStatusCodeNames.
+  constexpr std::array kStatuses{"200", "499", "500", "400", "504", "404", "409", "403", "429",
+                                 "400", "409", "400", "501", "500", "503", "500", "401"};
+  static_assert(kStatuses.size() == api::kStatusCodeNames.size());
+  return kStatuses.at(static_cast<std::size_t>(code));
 }
 
 void WebResponse::answer(std::string_view status, std::string_view content_type, std::string text,

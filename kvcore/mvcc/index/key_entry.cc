@@ -54,13 +54,8 @@ std::optional<KeyVersion> KeyEntry::at(std::int64_t revision) const {
   if (main_ <= revision) {
     return is_live() ? std::optional(head()) : std::nullopt;
   }
-  if (older_count() == 0) return std::nullopt;
-  const auto begin = extra_->older.begin() + static_cast<std::ptrdiff_t>(extra_->forgotten);
-  const auto after = std::upper_bound(
-      begin, extra_->older.end(), revision,
-      [](std::int64_t wanted, const KeyVersion& older) { return wanted < older.modified.main; });
-  if (after == begin || std::prev(after)->is_deletion()) return std::nullopt;
-  return *std::prev(after);
+  const std::optional<KeyVersion> older = last_before({revision + 1, 0});
+  return older && !older->is_deletion() ? older : std::nullopt;
 }
 
 std::optional<KeyVersion> KeyEntry::last_before(Revision bound) const {

@@ -1,5 +1,6 @@
 #include <limits>
 
+#include "conclave/api/txn_kind.h"
 #include "conclave/mvcc/store.h"
 #include "conclave/mvcc/walks/revision_search.h"
 #include "conclave/mvcc/walks/walk.h"
@@ -12,10 +13,6 @@ using etcdserverpb::RangeResponse;
 
 constexpr std::uint64_t kRunBytesMax = 16 << 20;
 constexpr std::size_t kNoLimit = std::numeric_limits<std::size_t>::max();
-bool has_filter(const RangeRequest& request) {
-  return request.min_mod_revision() != 0 || request.max_mod_revision() != 0 ||
-         request.min_create_revision() != 0 || request.max_create_revision() != 0;
-}
 
 bool passes(const RangeRequest& request, const KeyVersion& version) {
   const auto within = [](std::int64_t value, std::int64_t min, std::int64_t max) {
@@ -31,7 +28,8 @@ bool passes(const RangeRequest& request, const KeyVersion& version) {
 // without an order), but after an ordered sort and after the filters.
 std::size_t fetch_limit(const RangeRequest& request) {
   if (request.count_only()) return 0;
-  if (request.limit() <= 0 || request.sort_order() != RangeRequest::NONE || has_filter(request)) {
+  if (request.limit() <= 0 || request.sort_order() != RangeRequest::NONE ||
+      api::has_revision_filter(request)) {
     return kNoLimit;
   }
   return static_cast<std::size_t>(request.limit()) + 1;

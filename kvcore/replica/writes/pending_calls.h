@@ -69,16 +69,13 @@ class PendingCalls {
   // forget_proposal().
   std::vector<RequestId> take_lost() {
     std::vector<RequestId> lost;
-    for (auto call = calls_.begin(); call != calls_.end();) {
-      std::optional<int>& rounds_left = call->second.rounds_left;
-      if (rounds_left && --*rounds_left == 0) {
-        lost.push_back(call->second.id);
-        count_out(call->second);
-        call = calls_.erase(call);
-      } else {
-        ++call;
-      }
-    }
+    std::erase_if(calls_, [&](auto& item) {
+      std::optional<int>& rounds_left = item.second.rounds_left;
+      if (!rounds_left || --*rounds_left != 0) return false;
+      lost.push_back(item.second.id);
+      count_out(item.second);
+      return true;
+    });
     return lost;
   }
 
@@ -107,28 +104,18 @@ class PendingCalls {
 
   std::vector<RequestId> take_expired(Instant now) {
     std::vector<RequestId> expired;
-    for (auto call = calls_.begin(); call != calls_.end();) {
-      if (call->second.deadline <= now) {
-        expired.push_back(call->second.id);
-        count_out(call->second);
-        call = calls_.erase(call);
-      } else if (in_order_) {
-        break;
-      } else {
-        ++call;
-      }
+    for (auto next = calls_.begin(); next != calls_.end();) {
+      const auto call = next++;
+      if (call->second.deadline > now && in_order_) break;
+      if (call->second.deadline > now) continue;
+      expired.push_back(call->second.id);
+      count_out(call->second);
+      calls_.erase(call);
     }
     return expired;
   }
 
-  std::vector<RequestId> take_all() {
-    std::vector<RequestId> all;
-    for (const auto& [sequence, pending] : calls_) all.push_back(pending.id);
-    calls_.clear();
-    bytes_ = 0;
-    work_ = 0;
-    return all;
-  }
+  std::vector<RequestId> take_all() { return take_expired(Instant::max()); }
 
   // The sequence number of the oldest call, or `otherwise` if there is none.
   std::uint64_t oldest(std::uint64_t otherwise) const {

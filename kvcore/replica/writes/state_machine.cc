@@ -26,33 +26,15 @@ std::string position(raft::Index index, raft::Term term, std::int64_t cluster_ti
 }
 
 api::Reply<void> change_accounts(auth::Accounts& accounts, const Proposal& proposal) {
-  switch (proposal.request_case()) {
-    case Proposal::kAuthEnable:
-      return accounts.apply(proposal.auth_enable());
-    case Proposal::kAuthDisable:
-      return accounts.apply(proposal.auth_disable());
-    case Proposal::kUserAdd:
-      return accounts.apply(proposal.user_add());
-    case Proposal::kUserDelete:
-      return accounts.apply(proposal.user_delete());
-    case Proposal::kUserChangePassword:
-      return accounts.apply(proposal.user_change_password());
-    case Proposal::kUserGrantRole:
-      return accounts.apply(proposal.user_grant_role());
-    case Proposal::kUserRevokeRole:
-      return accounts.apply(proposal.user_revoke_role());
-    case Proposal::kRoleAdd:
-      return accounts.apply(proposal.role_add());
-    case Proposal::kRoleDelete:
-      return accounts.apply(proposal.role_delete());
-    case Proposal::kRoleGrantPermission:
-      return accounts.apply(proposal.role_grant_permission());
-    case Proposal::kRoleRevokePermission:
-      return accounts.apply(proposal.role_revoke_permission());
-    default:
-      CONCLAVE_CHECK(false, "an entry that does not concern accounts");
-      return {};
-  }
+  const auto apply = [&](const auto& call) -> api::Reply<void> {
+    constexpr bool kConcernsAccounts = requires {
+      accounts.apply(*call.request);
+    };
+    CONCLAVE_CHECK(kConcernsAccounts, "an entry that does not concern accounts");
+    if constexpr (kConcernsAccounts) return accounts.apply(*call.request);
+    return {};
+  };
+  return std::visit(apply, call_of(proposal).value());
 }
 
 }  // namespace

@@ -498,7 +498,7 @@ TEST(Flags, AProxyIsNotItsOwnStore) {
   const std::string listen = "--listen-client-urls=http://10.0.0.9:2379,http://0.0.0.0:7";
   EXPECT_NE(refusal({"--proxy=a:1,http://10.0.0.9:2379", listen}), "accepted");
   EXPECT_NE(refusal({"--proxy=127.0.0.1:7", listen}), "accepted");
-  EXPECT_EQ(refusal({"--proxy=127.0.0.1:2379,10.0.0.1:7", listen}), "accepted");
+  EXPECT_EQ(refusal({"--proxy=127.0.0.1:2379,203.0.113.77:7", listen}), "accepted");
   EXPECT_NE(refusal({"--proxy=127.0.1.1:7", listen}), "accepted");
   EXPECT_NE(refusal({"--proxy=LOCALHOST:7", listen}), "accepted");
   EXPECT_EQ(refusal({"--proxy=[::1]:7,127.example:7", listen}), "accepted");
