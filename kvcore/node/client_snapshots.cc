@@ -9,7 +9,7 @@
 
 namespace conclave::server {
 
-// Reads the chunks of one snapshot in the background, and ends them with the seal.
+// Reads the pieces of one snapshot in the background, and ends them with the seal.
 class ClientSnapshots::Pieces final : public SnapshotPieces,
                                       public std::enable_shared_from_this<Pieces> {
  public:
@@ -29,14 +29,14 @@ class ClientSnapshots::Pieces final : public SnapshotPieces,
       is_reading_ = true;
     }
     const bool runs = owner_.callbacks_.run_in_background([self = shared_from_this(), done] {
-      Piece chunk = self->next_chunk();
+      Piece piece = self->next_chunk();
       self->mark_idle();
-      done(std::move(chunk));
+      done(std::move(piece));
     });
     if (!runs) done(Error{Errc::cancelled, "the server is stopping"});
   }
 
-  // Closes the snapshot if the client has not asked for a chunk since `time`. Returns whether it is
+  // Closes the snapshot if the client has not asked for a piece since `time`. Returns whether it is
   // closed.
   bool close_if_idle_since(Instant time) {
     const std::lock_guard guard(mutex_);
@@ -46,14 +46,14 @@ class ClientSnapshots::Pieces final : public SnapshotPieces,
 
  private:
   Piece next_chunk() {
-    Piece chunk = writer_.next();
-    if (!chunk) return chunk;
-    if (const std::optional<std::string>& bytes = *chunk) {
+    Piece piece = writer_.next();
+    if (!piece) return piece;
+    if (const std::optional<std::string>& bytes = *piece) {
       seal_.add(*bytes);
     } else if (!std::exchange(is_sealed_, true)) {
-      chunk = Piece(seal_.end());
+      piece = Piece(seal_.end());
     }
-    return chunk;
+    return piece;
   }
 
   void mark_idle() {
@@ -78,10 +78,10 @@ class ClientSnapshots::Pieces final : public SnapshotPieces,
 void ClientSnapshots::open(replica::Output::Snapshot snapshot,
                            std::shared_ptr<const mvcc::Storage> storage) {
   const auto call = waiting_.extract(snapshot.number);
-  auto chunks = std::make_shared<Pieces>(*this, snapshot.number, std::move(snapshot.state),
+  auto pieces = std::make_shared<Pieces>(*this, snapshot.number, std::move(snapshot.state),
                                          std::move(storage));
-  open_.emplace(snapshot.number, chunks);
-  call.mapped()(std::move(chunks));
+  open_.emplace(snapshot.number, pieces);
+  call.mapped()(std::move(pieces));
 }
 
 void ClientSnapshots::refuse_waiting() {
@@ -95,8 +95,8 @@ void ClientSnapshots::close(std::uint64_t number) {
 void ClientSnapshots::close_idle(Instant now) {
   for (auto next = open_.begin(); next != open_.end();) {
     const auto [number, weak] = *next++;
-    const std::shared_ptr<Pieces> chunks = weak.lock();
-    if (chunks != nullptr && chunks->close_if_idle_since(now - idle_timeout_)) close(number);
+    const std::shared_ptr<Pieces> pieces = weak.lock();
+    if (pieces != nullptr && pieces->close_if_idle_since(now - idle_timeout_)) close(number);
   }
 }
 

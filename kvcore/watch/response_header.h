@@ -17,8 +17,8 @@ struct HeaderBase {
 
 // Returns the revision to put in the header of a response that ends with `piece`.
 inline std::int64_t header_revision(const mvcc::WatchDelivery& taken,
-                                    const mvcc::WatchPiece& chunk) {
-  return taken.caught_up_from_store ? taken.store_revision : chunk.events->revision;
+                                    const mvcc::WatchPiece& piece) {
+  return taken.caught_up_from_store ? taken.store_revision : piece.events->revision;
 }
 
 }  // namespace conclave::watch

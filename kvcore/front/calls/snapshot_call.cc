@@ -11,7 +11,7 @@
 namespace conclave::front {
 namespace {
 
-// Maintenance.Snapshot. Reads each chunk when the previous one is sent, so a client that does not
+// Maintenance.Snapshot. Reads each piece when the previous one is sent, so a client that does not
 // read costs the memory of one piece.
 class SnapshotCall final : public GrpcCall {
  public:
@@ -30,7 +30,7 @@ class SnapshotCall final : public GrpcCall {
   void on_message(std::string_view message) override {
     if (is_asked_) return;
     if (auto read = read_request(message, request_); !read) return end(read);
-    // Reserve memory for the chunk being read, and for the copy of the leases and members.
+    // Reserve memory for the piece being read, and for the copy of the leases and members.
     const std::uint64_t bytes = std::min<std::uint64_t>(16 << 20, calls().budget->bytes_max() / 16);
     if (client().share.retains_too_much()) return end(too_much_retained());
     hold(bytes + decoded_bytes(), MemoryKind::retained);
@@ -55,36 +55,36 @@ class SnapshotCall final : public GrpcCall {
 
   void open() {
     calls().handler.snapshot(credentials_.get(), [this, self = shared_from_this()](
-                                                     std::shared_ptr<SnapshotPieces> chunks) {
-      calls().mailbox->run([this, self, chunks = std::move(chunks)] { begin(chunks); });
+                                                     std::shared_ptr<SnapshotPieces> pieces) {
+      calls().mailbox->run([this, self, pieces = std::move(pieces)] { begin(pieces); });
     });
   }
 
-  void begin(std::shared_ptr<SnapshotPieces> chunks) {
-    if (chunks == nullptr) return end(api::Refusal::stopped);
+  void begin(std::shared_ptr<SnapshotPieces> pieces) {
+    if (pieces == nullptr) return end(api::Refusal::stopped);
     if (is_ended()) return;
-    pieces_ = std::move(chunks);
+    pieces_ = std::move(pieces);
     read_next();
   }
 
   void read_next() {
     if (pieces_ == nullptr) return;
-    // The callback keeps the chunks alive while another thread reads them.
-    pieces_->next([this, self = shared_from_this(), chunks = pieces_](SnapshotPieces::Piece chunk) {
-      calls().mailbox->run([this, self, chunk = std::move(chunk)] { take(chunk); });
+    // The callback keeps the pieces alive while another thread reads them.
+    pieces_->next([this, self = shared_from_this(), pieces = pieces_](SnapshotPieces::Piece piece) {
+      calls().mailbox->run([this, self, piece = std::move(piece)] { take(piece); });
     });
   }
 
-  void take(SnapshotPieces::Piece chunk) {
+  void take(SnapshotPieces::Piece piece) {
     if (pieces_ == nullptr) return;
-    if (!chunk || !*chunk) {
+    if (!piece || !*piece) {
       pieces_.reset();
-      return end(chunk ? api::Outcome()
-                       : api::Outcome{api::StatusCode::internal, chunk.error().message});
+      return end(piece ? api::Outcome()
+                       : api::Outcome{api::StatusCode::internal, piece.error().message});
     }
     etcdserverpb::SnapshotResponse response;
     response.set_version(std::string(api::kStorageVersion));
-    response.set_blob(**std::move(chunk));
+    response.set_blob(**std::move(piece));
     reply(framed(response));
   }
 

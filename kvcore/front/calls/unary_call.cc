@@ -88,7 +88,7 @@ UnaryCall::Encoded UnaryCall::encode() {
   if (size < kPackedBytesMin && !room_.is_packed()) {
     return {.whole = framed(*response_, size), .size = size};
   }
-  return {.pieces = framed_chunks(*response_), .size = size};
+  return {.chunks = framed_chunks(*response_), .size = size};
 }
 
 // May be called on any thread. That thread encodes and frees the response, so that a long response
@@ -112,7 +112,7 @@ void UnaryCall::send_response(Encoded encoded, const api::Outcome& outcome) {
   hold(0, MemoryKind::retained);
   if (is_ended() || !outcome) room_.drained();
   if (is_too_large) return end(too_large_for_budget());
-  if (!encoded.pieces.empty()) reply(std::move(encoded.pieces));
+  if (!encoded.chunks.empty()) reply(std::move(encoded.chunks));
   if (!encoded.whole.empty()) reply(std::move(encoded.whole));
   end(hides_codes_ ? without_code(outcome) : outcome);
 }

@@ -63,10 +63,10 @@ class UnaryCall final : public GrpcCall {
   void give_up(api::Refusal reason) override;
 
  private:
-  // A response in its gRPC frame. A short response is in `whole`, and a long response in `pieces`.
+  // A response in its gRPC frame. A short response is in `whole`, and a long response in `chunks`.
   struct Encoded {
     std::string whole{};
-    std::vector<std::string> pieces{};
+    std::vector<std::string> chunks{};
     std::size_t size = 0;
   };
 

@@ -26,7 +26,7 @@ using etcdserverpb::TxnResponse;
 using google::protobuf::Message;
 
 constexpr int kPackedField = google::protobuf::FieldDescriptor::kMaxNumber;
-constexpr std::size_t kPieceBytes = 256 << 10;
+constexpr std::size_t kFrameChunkBytes = 256 << 10;
 
 // Null if the message has another type.
 template <class Generated>
@@ -114,14 +114,14 @@ void pack_records(Message& range, const Records& records) {
 class ChunkWriter {
  public:
   std::vector<std::string> frame(Message& response) && {
-    pieces_.emplace_back();
+    chunks_.emplace_back();
     const std::size_t size = add_message(response);
-    pieces_.front() = frame_head(size);
-    return std::move(pieces_);
+    chunks_.front() = frame_head(size);
+    return std::move(chunks_);
   }
 
  private:
-  std::size_t add(std::string chunk) { return pieces_.emplace_back(std::move(chunk)).size(); }
+  std::size_t add(std::string chunk) { return chunks_.emplace_back(std::move(chunk)).size(); }
 
   std::size_t add_message(Message& message) {
     if (const Records records = records_of(message); records.list != nullptr) {
@@ -136,18 +136,18 @@ class ChunkWriter {
   }
 
   std::size_t add_field(int number, Message& message) {
-    const std::size_t head = pieces_.size();
-    pieces_.emplace_back();
+    const std::size_t head = chunks_.size();
+    chunks_.emplace_back();
     const std::size_t size = add_message(message);
-    append_field_head(number, size, pieces_[head]);
-    return pieces_[head].size() + size;
+    append_field_head(number, size, chunks_[head]);
+    return chunks_[head].size() + size;
   }
 
   // Fields may come in any order. The records are the last.
   std::size_t add_range(Message& range, const Records& records) {
     pack_records(range, records);
-    const std::size_t rest = pieces_.size();
-    pieces_.emplace_back();
+    const std::size_t rest = chunks_.size();
+    chunks_.emplace_back();
     std::size_t size = 0;
     google::protobuf::UnknownFieldSet& packed = packed_of(range);
     for (int i = 0; i < packed.field_count(); ++i) {
@@ -157,23 +157,23 @@ class ChunkWriter {
       }
     }
     packed.DeleteByNumber(kPackedField);
-    pieces_[rest] = range.SerializeAsString();
-    return pieces_[rest].size() + size;
+    chunks_[rest] = range.SerializeAsString();
+    return chunks_[rest].size() + size;
   }
 
   std::size_t add_txn(TxnResponse& txn) {
-    const std::size_t rest = pieces_.size();
-    pieces_.emplace_back();
+    const std::size_t rest = chunks_.size();
+    chunks_.emplace_back();
     std::size_t size = 0;
     for (ResponseOp& each : *txn.mutable_responses()) {
       size += add_field(TxnResponse::kResponsesFieldNumber, each);
     }
     txn.clear_responses();
-    pieces_[rest] = txn.SerializeAsString();
-    return pieces_[rest].size() + size;
+    chunks_[rest] = txn.SerializeAsString();
+    return chunks_[rest].size() + size;
   }
 
-  std::vector<std::string> pieces_;
+  std::vector<std::string> chunks_;
 };
 
 // The part of `message` that this field holds, if there may be ranges in it.
@@ -194,9 +194,9 @@ bool merge_packed(std::string_view bytes, Message& message, int depth) {
     const std::string_view whole = bytes.substr(0, field->size());
     bytes.remove_prefix(whole.size());
     if (records.list != nullptr && field->number == records.number) {
-      if (chunk.empty() || chunk.size() + whole.size() > kPieceBytes) {
+      if (chunk.empty() || chunk.size() + whole.size() > kFrameChunkBytes) {
         if (!chunk.empty()) add_packed_records(message, std::exchange(chunk, {}));
-        chunk.reserve(std::min(kPieceBytes, whole.size() + bytes.size()));
+        chunk.reserve(std::min(kFrameChunkBytes, whole.size() + bytes.size()));
       }
       chunk.append(whole);
     } else if (Message* part = part_with_ranges(message, field->number)) {

@@ -21,7 +21,7 @@ bool is_heartbeat_or_response(const raft::Message& message) {
 }  // namespace
 
 // TCP's retransmissions need about a second, however short the election timeout is.
-Duration Paths::patience() const {
+Duration Paths::timeout() const {
   return std::max<Duration>(core_.options.election_timeout(), std::chrono::seconds(1));
 }
 
@@ -39,7 +39,7 @@ void Paths::sending(raft::NodeId to, PeerContent& content) {
   // A leader's last heartbeat is sent after it has stepped down, and must report it as stuck.
   message->is_stuck = message->kind == raft::MessageKind::heartbeat
                           ? reign_.is_stuck || !core_.leads()
-                          : overdue(to) >= patience();
+                          : overdue(to) >= timeout();
   message->wants_probe = core_.leads() && reign_.wants_probe;
 }
 
@@ -58,7 +58,7 @@ void Paths::received(raft::NodeId from, const PeerContent& content) {
     reign_.has_forwarded = false;
   }
   if (message->kind == raft::MessageKind::heartbeat_response) {
-    path.complaint = message->is_stuck ? std::max(path.complaint, patience()) : Duration();
+    path.complaint = message->is_stuck ? std::max(path.complaint, timeout()) : Duration();
     return;
   }
   peers_[from].shunned_for = message->is_stuck ? kShunTime : Duration();
@@ -93,7 +93,7 @@ void Paths::tick_leader() {
   for (auto& [id, path] : reign_.paths) {
     const auto follower = progress.find(id);
     path.silence += tick;
-    if (follower == progress.end() || path.silence > patience()) path = {.silence = path.silence};
+    if (follower == progress.end() || path.silence > timeout()) path = {.silence = path.silence};
     if (path.arrivals == 0) continue;
     // Raft sends a follower that lacks entries an append after each heartbeat, or a snapshot.
     path.wait = follower->second.match < log.last_index() ? path.wait + tick : Duration();
@@ -110,16 +110,16 @@ void Paths::tick_leader() {
   const auto lacks_quorum_for = [this, longest](Duration length) {
     raft::Votes sound{{core_.raft.id(), true}};
     for (const auto& [id, path] : reign_.paths)
-      sound[id] = path.silence <= patience() && std::max(overdue(id), path.complaint) < length;
+      sound[id] = path.silence <= timeout() && std::max(overdue(id), path.complaint) < length;
     return longest >= length &&
            raft::quorum_vote(core_.raft.config(), sound) != raft::VoteResult::won;
   };
   reign_.is_stuck =
-      reign_.commit_wait >= patience() + time_for_bytes_ || lacks_quorum_for(patience());
+      reign_.commit_wait >= timeout() + time_for_bytes_ || lacks_quorum_for(timeout());
   // The more terms have passed without a commit, the less likely another election is to help.
   const raft::Term barren_terms = reign_.term - log.term_at(log.committed()).value_or(0);
   const int factor = 1 << (std::clamp<raft::Term>(barren_terms, 2, 7) - 1);
-  if (lacks_quorum_for(factor * patience())) step_down(progress);
+  if (lacks_quorum_for(factor * timeout())) step_down(progress);
 }
 
 // Steps down only if the others can elect a leader without this member, whose log is the longest.
@@ -128,7 +128,7 @@ void Paths::step_down(const std::map<raft::NodeId, raft::ProgressView>& progress
   raft::NodeId successor = 0;
   for (const auto& [id, follower] : progress) {
     const auto path = reign_.paths.find(id);
-    if (path == reign_.paths.end() || path->second.silence > patience()) continue;
+    if (path == reign_.paths.end() || path->second.silence > timeout()) continue;
     if (follower.learner || follower.voteless || path->second.is_leaving) continue;
     others[id] = true;
     if (peers_[id].shunned_for > Duration()) continue;
@@ -149,13 +149,13 @@ void Paths::tick_follower() {
   if (reign_.has_forwarded) path.wait += core_.options.tick;
   // Never shrink the grace time, because a write stays in flight even if its caller gives up.
   path.grace = std::max(path.grace, time_for_bytes_);
-  const bool is_waiting = 2 * path.wait >= patience();
+  const bool is_waiting = 2 * path.wait >= timeout();
   // A blocked link reconnects within seconds, and then works until the next long write. So
   // blocked_time accumulates across such episodes, and decays slowly.
   const Duration step =
-      2 * overdue(reign_.leader) >= patience() ? core_.options.tick : -core_.options.tick / 3;
+      2 * overdue(reign_.leader) >= timeout() ? core_.options.tick : -core_.options.tick / 3;
   reign_.blocked_time =
-      std::clamp<Duration>(reign_.blocked_time + step, {}, kStallTimeout + patience());
+      std::clamp<Duration>(reign_.blocked_time + step, {}, kStallTimeout + timeout());
   // The count may have risen for an earlier write, while a later one is stuck.
   const bool is_unsure = !reign_.has_forwarded && time_for_bytes_ > Duration();
   if (!is_waiting && !is_unsure && !reign_.wants_probe) return;

@@ -72,7 +72,7 @@ class Paths {
   Duration time_for_entries_after(raft::Index index) const;
   Duration overdue(raft::NodeId peer) const;
   // Returns the wait after which a path is suspect. After twice that time it counts as broken.
-  Duration patience() const;
+  Duration timeout() const;
 
   Core& core_;
   std::map<raft::NodeId, Peer> peers_;

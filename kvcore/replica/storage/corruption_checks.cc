@@ -10,13 +10,13 @@ namespace {
 constexpr RequestId kOwnRequest = std::numeric_limits<RequestId>::max();
 
 HashChecks::Options check_options(const Core& core) {
-  constexpr Duration kPatience = std::chrono::seconds(60);
+  constexpr Duration kHashTimeout = std::chrono::seconds(60);
   constexpr std::int64_t kFirstRevision = 1;
   // A new or recovering member has no data of its own to compare.
   const bool has_data =
       core.state.store().current_revision() > kFirstRevision && !core.options.repairs;
   return {core.options.corrupt_check_interval, core.options.initial_corrupt_check && has_data,
-          kPatience, core.options.incarnation};
+          kHashTimeout, core.options.incarnation};
 }
 
 }  // namespace

@@ -55,7 +55,7 @@ void HashChecks::begin_if_due(const View& view, Instant now) {
     if (now < *next_at_) return;
     next_at_ = now + options_.interval;
   }
-  round_ = Round{next_number_++, view.revision, view.members, now + options_.patience, {}, {}};
+  round_ = Round{next_number_++, view.revision, view.members, now + options_.timeout, {}, {}};
 }
 
 void HashChecks::ask(const View& view, Instant now, Work& work) {
@@ -76,7 +76,7 @@ void HashChecks::ask(const View& view, Instant now, Work& work) {
 // One hash at a time, since each reads the whole store.
 void HashChecks::begin_hash(const View& view, Instant now, Work& work) {
   std::erase_if(asked_, [&](const auto& each) {
-    return now - each.second.at > options_.patience;  // the asking member has stopped waiting
+    return now - each.second.at > options_.timeout;  // the asking member has stopped waiting
   });
   if (hashing_) return;
   const auto due = std::ranges::find_if(

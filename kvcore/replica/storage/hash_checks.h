@@ -49,7 +49,7 @@ class HashChecks {
   struct Options {
     Duration interval{};    // between the leader's checks; zero: none
     bool at_start = false;  // check once at the start; for a member with data
-    Duration patience{};    // a member that has not answered by then is left out
+    Duration timeout{};     // a member that has not answered by then is left out
     // The number of the first request. It must differ in each run of the process, so that a late
     // response to an earlier run cannot match.
     std::uint64_t first_number = 0;

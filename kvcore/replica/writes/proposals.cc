@@ -209,10 +209,10 @@ void Proposals::send_parked(Instant now) {
 // with a broken link, and without this nobody would notice until there is a new leader. The leader
 // appends no write of its term twice.
 void Proposals::send_again(Instant now) {
-  constexpr Duration kPatience = std::chrono::seconds(1);
+  constexpr Duration kPauseMin = std::chrono::seconds(1);
   constexpr std::uint64_t kBytesAtOnce = 1 << 20;
   if (now < send_again_at_) return;
-  send_again_at_ = now + std::max<Duration>(kPatience, core_.options.election_timeout());
+  send_again_at_ = now + std::max<Duration>(kPauseMin, core_.options.election_timeout());
   const std::uint64_t before = std::exchange(sent_before_, next_sequence_);
   if (core_.leads() || !core_.may_send()) return;
   // A member that applies nothing cannot tell whether an entry is lost.
