@@ -90,6 +90,16 @@ TEST_F(HttpTest, EveryPathHasItsCall) {
   }
 }
 
+TEST_F(HttpTest, JsonHasOnlyTheFieldsOfEtcd) {
+  const json status = post("maintenance/status", "{}");
+  EXPECT_TRUE(status.contains("version")) << status;
+  for (const char* own : {"server", "levels", "fingerprint", "host_name", "enforcer"}) {
+    EXPECT_FALSE(status.contains(own)) << status;
+  }
+  // Like any unknown field, this one is ignored whatever its value is.
+  EXPECT_EQ(post("cluster/member/add", R"({"late_vote":"x"})"), post("cluster/member/add", "{}"));
+}
+
 TEST_F(HttpTest, UsersShowATokenAndNoneIsNeededForHealth) {
   const std::string root = R"({"name":"root","password":"r"})";
   post("auth/user/add", root);

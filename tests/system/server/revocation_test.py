@@ -314,6 +314,15 @@ class ThreeMembers(Site):
         self.install("c")
         self.until("c again", lambda: "secret" in self.ask("get x", "c").stdout)
 
+    def test_a_member_that_starts_without_a_quorum_rereads_its_file(self):
+        entry = self.by_serial("app/etc/conclave/client.pem")
+        self.kill("abc")
+        (self.folder / "given").touch()
+        self.start_member("c", "--revocation-file given")
+        self.assertTrue(self.is_served_at_first(self.ports["c"]))
+        (self.folder / "given").write_text(f"{entry}\n")
+        self.until("a refusal", lambda: not self.is_served(self.ports["c"]))
+
     def write_while_c_is_alone(self, key):
         """Starts c, and lets it reach the others only when it has taken the write."""
         for name in "ab":

@@ -284,6 +284,7 @@ TEST(Printers, MembersAndEndpoints) {
             0U);
   EXPECT_NE(formatted(format_of("json"), std::vector{status})->find("\"version\":\"3.4.23\""),
             std::string::npos);
+  EXPECT_FALSE(formatted(format_of("json"), std::vector{status})->contains("\"server\""));
 
   const EndpointHealth health{
       .endpoint = "127.0.0.1:24790", .healthy = true, .took = std::chrono::nanoseconds(1679708)};

@@ -168,6 +168,14 @@ TEST_F(Http1SessionTest, OneWriteIsBounded) {
 }
 
 // Section 9.6.
+TEST_F(Http1SessionTest, TheResponseToHeadClaimsNoLength) {
+  ASSERT_TRUE(session_.receive("HEAD / HTTP/1.1\r\nHost: h\r\n\r\n" + kGet));
+  requests_.at(0)->answer("");
+  EXPECT_EQ(written(), "HTTP/1.1 200 OK\r\ncontent-type: text/plain\r\n\r\n");
+  requests_.at(1)->answer("");
+  EXPECT_TRUE(written().contains("content-length: 0\r\n"));
+}
+
 TEST_F(Http1SessionTest, TheClientMayAskForTheEnd) {
   ASSERT_TRUE(session_.receive("GET / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n" + kGet));
   requests_.at(0)->answer("hi");

@@ -29,7 +29,7 @@ TEST(StateMachine, AnAnswerThatIsTooLargeIsRefusedButNotTheChange) {
   EXPECT_EQ(asked->events.size(), 1U);
   const auto unasked = state.apply({.term = 1, .index = 2, .payload = {}}, proposal, nullptr);
   ASSERT_TRUE(unasked);
-  EXPECT_EQ(unasked->refusal, std::nullopt);
+  EXPECT_TRUE(unasked->reply);
   EXPECT_FALSE(unasked->rest_of_response) << "only the member that answers reads the ranges";
   EXPECT_EQ(state.store().current_revision(), 3);
 }
