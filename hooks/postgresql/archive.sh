@@ -2,8 +2,8 @@
 # Keeps the WAL archive whole when the primary changes, or reports that it is not. Under `archive_mode = on` a standby
 # archives nothing, so a file that the primary has not archived by the end of its term would be missing for good.
 
-# One file may take this long. It is less than the default time limit of a hook, so that the cause can be named.
-ARCHIVE_PATIENCE_S=50
+# Archiving one file may take this long. That is less than a hook's default time limit, so that the hook can still report the cause.
+ARCHIVE_TIMEOUT_S=50
 
 is_archiving() { may_set archive_mode && [[ $(setting archive_mode) == on && (-n $(setting archive_command) || -n $(setting archive_library)) ]]; }
 
@@ -29,7 +29,7 @@ await_archiver() {
   for file in "${unarchived[@]}"; do
     read_clock && since=$now failures=$(archive_failures)
     until within 1000 test ! -e "$data/pg_wal/archive_status/$file.ready"; do
-      if has_exited "$archiver" || ((now - since > ARCHIVE_PATIENCE_S || $(archive_failures) - failures >= 2)); then
+      if has_exited "$archiver" || ((now - since > ARCHIVE_TIMEOUT_S || $(archive_failures) - failures >= 2)); then
         list_unarchived
         return $((${#unarchived[@]} > 0))
       fi
@@ -45,7 +45,7 @@ archive_file() {
   command=${command//%%/$'\1'}
   command=${command//%p/pg_wal/$1}
   command=${command//%f/$1}
-  [[ -n $command ]] && run env -C "$data" timeout "$ARCHIVE_PATIENCE_S" sh -c "${command//$'\1'/%}" >&2 < /dev/null
+  [[ -n $command ]] && run env -C "$data" timeout "$ARCHIVE_TIMEOUT_S" sh -c "${command//$'\1'/%}" >&2 < /dev/null
 }
 
 # The checks repeat this note as a warning.
@@ -58,7 +58,7 @@ note_archive_gap() {
 # Call read_control first.
 was_primary() { [[ -e $state/has-led ]] || had_state '^(in production|shut down|shutting down)$'; }
 
-# For a server that has just replaced the primary. Unless that has shut down in order, only it knows what it has archived.
+# For a server that has just replaced the primary. If the former primary has not shut down cleanly, some of its WAL may be unarchived.
 note_archive_doubt() {
   local former file fork
   may_set archive_mode || return 0
@@ -71,7 +71,7 @@ note_archive_doubt() {
 }
 
 # Whether the leader has left the timeline of the file $1 before that file's end. The archive needs no such file, and a
-# standby that restores it would go astray. $2 is the leader's history.
+# standby that restores it would replay WAL that the leader lacks. $2 is the leader's history.
 is_abandoned() {
   local fork size=${control[Bytes per WAL segment]}
   [[ $1 =~ ^[0-9A-F]{24}$ ]] || return 1
@@ -79,7 +79,7 @@ is_abandoned() {
   [[ -z $fork ]] || (((16#${1:8:8} << 32) + (16#${1:16} + 1) * size > $(bytes_of "$fork")))
 }
 
-# For on-follower. Archives what this server has left as a primary, before a rewind or a restartpoint removes it.
+# For on-follower. Archives the WAL files that still wait from this server's time as the primary, before a rewind or a restartpoint removes them.
 complete_archive() {
   local leader_history=$1 file gap_at=
   read_control && was_primary || return 0
@@ -96,7 +96,7 @@ complete_archive() {
       if is_abandoned "$file" "$leader_history"; then continue; fi
       if ! archive_own_file "$file" "$gap_at"; then
         [[ -n $gap_at ]] || note_archive_gap "the archive has a gap from $file on" archive-gap
-        # The archive may have refused only this file, because it has it. But a broken archive must not keep the server down for long.
+        # The archive may have refused only this file, as a duplicate. But a broken archive must not keep the server down for long.
         if read_clock && ((now - ${gap_at:=$now} < 10)); then continue; fi
         break
       fi
@@ -104,17 +104,17 @@ complete_archive() {
       say "has archived $file"
       report progress
     done
-    # This ends the new primary's doubt. A slot is the only message that every user for replication can leave there.
-    # It keeps no WAL, and the next check drops it.
+    # This slot tells the new primary to end the warning of note_archive_doubt. A user who may only replicate can leave no other message.
+    # The slot keeps no WAL, and the primary's next check drops it.
     if read_control && read_last_record; then
       ask_walsender "CREATE_REPLICATION_SLOT conclave_archived_$timeline PHYSICAL" > /dev/null 2>&1 || true
     fi
   fi
 }
 
-# pg_rewind copies the leader's marks of the files that wait for its archiver. If this server led again, its archiver would store those
-# files a second time, and a command that refuses to overwrite would stop it for good. So the marks move to the folder `inherited`.
-# A file without any mark would be archived too, so each one before the position $1 is marked as done. Call read_control first.
+# pg_rewind copies the leader's .ready marks for the WAL files that wait for its archiver. If this server led again, its archiver would store those
+# files a second time, and a command that refuses to overwrite would block the archiver for good. So the marks move to the folder `inherited`.
+# A file without any mark would be archived too, so each file before the position $1 is marked as done. Call read_control first.
 set_leaders_files_aside() {
   local file current unmarked=() size=${control[Bytes per WAL segment]}
   may_set archive_mode || return 0

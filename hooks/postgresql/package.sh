@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Gets along with the package manager. dpkg stops the server, replaces its files, and starts it again. A server that is
+# Avoids conflicts with the package manager. dpkg stops the server, replaces its files, and starts it again. A server that is
 # started in between runs the old program, which may be unable to load the new libraries.
 
 is_being_installed() {

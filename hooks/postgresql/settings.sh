@@ -4,8 +4,8 @@
 # Prints the value that the configuration files give the setting $1. A running server may have another.
 setting() { run "$bin/postgres" -C "$1" -D "$data" -c config_file="$config" 2> /dev/null || true; }
 
-# Adds the lines that are no comments to `configuration`, of the files $@ and of all that they include. This is much quicker than
-# asking `setting` for several settings. A line `# includes PATH` names each further file.
+# Appends the lines of the files $@ and of the files that they include to `configuration`, without comments. This is much quicker than
+# calling `setting` several times.
 add_configuration() {
   local file lines line path pattern="^[[:alpha:]_]+[[:space:]=]*('([^']*)'|([^[:space:]#]+))"
   ((${#FUNCNAME[@]} < 20)) || return 0
@@ -22,13 +22,12 @@ add_configuration() {
       [[ ${line,,} == include* && $line =~ $pattern ]] || continue
       path=${BASH_REMATCH[2]}${BASH_REMATCH[3]}
       [[ $path == /* ]] || path=${file%/*}/$path
-      configuration+=$'\n'"# includes $path"
       if [[ -d $path ]]; then add_configuration "$path"/*.conf; else add_configuration "$path"; fi
     done
   done
 }
 
-# Sets `configuration` to those lines, without postgresql.auto.conf. As for `peek`, they must not be copied or reported.
+# Sets `configuration` to the lines of all files but postgresql.auto.conf. Root may have followed a link, so never copy or report them.
 configuration=
 read_configuration() {
   configuration=$'\n'
@@ -60,7 +59,7 @@ edit_settings() {
   [[ $after == "${text%$'\n'}" ]] || write_file "$file" <<< "$after"
 }
 
-# Sets `last_upstream` to the primary_conninfo in postgresql.auto.conf, in quotes, if that file ends with it. Nothing overrides it then.
+# Sets `last_upstream` to the primary_conninfo in postgresql.auto.conf, in quotes, if it is the last line, which no other line overrides.
 peek_upstream() {
   local text
   peek "$data/postgresql.auto.conf"
@@ -83,7 +82,7 @@ set_upstream() {
 # Whether the parameter $1 has a relative path $2. The server looks for such a file in its data directory, and the hooks work elsewhere.
 is_relative_file() { [[ $1 =~ ^(passfile|ssl(rootcert|cert|key|crl|crldir))$ && $2 == [!/]* && $2 != system && $2 != *:* ]]; }
 
-# The operator's own primary_conninfo may demand TLS or name this replica. That outlasts the change of the address.
+# The operator's own primary_conninfo may demand TLS or name this replica. The hooks keep those options when they change the address.
 note_connection_options() {
   local rest name value last_upstream kept='' pair="^\s*([a-z_]+)\s*=\s*('([^'\\]|\\\\.)*'|\S*)(.*)" ours="host=[^ ]+ port=[0-9]+ user='"
   peek_upstream
@@ -110,7 +109,7 @@ note_connection_options() {
 }
 
 # A primary ignores these settings, so they stay behind after a restore. A standby obeys them, and stops following or
-# promotes itself. Only those that are set get an empty value, which would hinder a later restore from a backup.
+# promotes itself. An empty value would hinder a later restore from a backup, so only a setting that is in use gets one.
 RECOVERY_TARGETS=(recovery_target recovery_target_{time,xid,lsn,name,timeline} promote_trigger_file)
 clear_recovery_targets() {
   local name harmless
@@ -129,7 +128,7 @@ clear_recovery_targets() {
   done
 }
 
-# Whether the running server was started with one of those settings.
+# Whether the running server was started with one of RECOVERY_TARGETS.
 obeys_recovery_target() {
   local row
   [[ ! -e $data/recovery.signal ]] && ask_server "SELECT bool_or(current_setting(name, true) NOT IN ('', 'latest'))
@@ -153,7 +152,7 @@ needed_sizes() {
 
 running_setting() { sql "SHOW $1" 2> /dev/null || true; }
 
-# PostgreSQL pauses the replay when the primary has raised such a setting, and shuts down if it is then promoted.
+# PostgreSQL pauses the replay when the primary has raised one of SIZE_SETTINGS, and shuts down if it is then promoted.
 is_paused_by_sizes() {
   local row
   ask_server 'SELECT pg_is_in_recovery() AND pg_is_wal_replay_paused()' && [[ $row == t && -n $(needed_sizes running_setting) ]]
@@ -168,7 +167,7 @@ lend_settings() {
   edit_settings '/ # for one start$/d' "${lines[@]/%/ # for one start}"
 }
 
-# Sets `borrowed` to the settings that the running server was lent. Call is_running first.
+# Sets `borrowed` to the settings that `lend_settings` added for the running server's start. Call is_running first.
 has_borrowed_settings() {
   local borrower
   [[ -e $state/borrowed ]] && read -r borrower borrowed < "$state/borrowed" && [[ $borrower == "$pid" ]]
