@@ -5,16 +5,16 @@
 DISK_TIMEOUT_S=30
 DISK_WARNING_S=10
 DISK_INTERVAL_S=5
-# A server with one disk gets the whole probe only this often. In between, a write is enough, and even that is needless while the
-# position advances.
+# A server with one disk gets all of `probe_disks` only this often. In between, one write is enough, and no write is needed while the
+# server's WAL position advances.
 WHOLE_PROBE_INTERVAL_S=20
-# A server is at rest once its position has stood still for this long. Its disk then hardly fills, and nobody waits for that of a standby.
+# A server is at rest once its position has stood still for this long. Its disk then hardly fills, and no commit waits for a standby's disk.
 REST_AFTER_S=12
 PROBE_INTERVAL_AT_REST_S=45
 # The usual size of a WAL file.
 DISK_RESERVE_KB=16384
 
-# Runs the command after $1, and kills all its processes after $1 seconds, so that none writes when the disk is back.
+# Runs the command after $1, and kills all its processes after $1 seconds, so that none of them writes when the disk works again.
 unless_disk_hangs() {
   local output job result=1
   exec {output}< <(
@@ -41,6 +41,15 @@ list_disks() {
   if [[ -L $data/pg_wal ]] || mountpoint -q "$data/pg_wal"; then disks+=("$data/pg_wal"); fi
 }
 
+# For `test_readiness`. A saved tablespace lies beside the live one; see move_aside.
+note_saved_directories() {
+  local link paths=("$data".saved-*)
+  for link in "$data"/pg_tblspc/*; do
+    if [[ -L $link ]] && cd -P "$link" 2> /dev/null; then paths+=("$PWD".saved-*) && cd /; fi
+  done
+  note_saved "${paths[@]}"
+}
+
 # Writes to each of the server's disks, and prints one line: `ok COUNT`, `full DIRECTORY` or `failed CAUSE`. Base backups leave
 # files named pgsql_tmp* out.
 probe_disks() {
@@ -65,7 +74,7 @@ probe_disks() {
 exec_write() { LC_ALL=C exec "${as_owner[@]}" dd of="$1/pgsql_tmp.conclave" conv=notrunc,fdatasync status=none 2>&1 <<< ''; }
 means_broken_disk() { [[ $1 == *'Input/output error'* || $1 == *'Read-only file system'* ]]; }
 
-# Prints a line for the report, or nothing. $1 is the last result of `probe_disks`, $2 the seconds for which the next one
+# Prints a line for the report, or nothing. $1 is the last result of `probe_disks`, $2 the seconds for which the next result
 # is overdue, and $3 the seconds for which the server's position has stood still. Pure.
 judge_disks() {
   if [[ $1 == failed* ]]; then

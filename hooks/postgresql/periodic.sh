@@ -89,3 +89,14 @@ watch_readiness() {
     )
   fi
 }
+
+# For `test_readiness`. Nothing removes saved data, so those of the paths $@ that exist become a note. They are measured only when the list changes.
+note_saved() {
+  local each saved=() key
+  for each; do if [[ -e $each ]]; then saved+=("$each"); fi; done
+  ((${#saved[@]} > 0)) || return 0
+  printf -v key %s "${saved[@]//[[:space:]]/_}"
+  [[ ${postponed[saved]:-} == "$key "* ]] || postponed[saved]="$key $(du -sch -- "${saved[@]}" 2> /dev/null |
+    awk -F '\t' '{ list = list entry; entry = ", " $2 " (" $1 ")"; total = $1 } END { print total " of saved data; delete what you no longer need:" substr(list, 2) }')"
+  finding 0 "note: keeps ${postponed[saved]#* }"
+}

@@ -161,7 +161,7 @@ test_peer() {
 # answers, and `answers` to those of the peers. If this fails, separate logins find the cause.
 ask_all_servers() {
   local each lines options=${connection_options//\\/\\\\} commands=()
-  ((${#found_since[@]} == 0)) || return 1
+  for each in "${!found_since[@]}"; do [[ $each == note:* ]] || return 1; done
   for each in "${peers[@]}"; do
     parse_value "$each" || return 1
     commands+=("\\connect -reuse-previous=off 'host=$value_host port=$value_port ${options//\'/\'\'} $AS_RECEIVER'"
@@ -193,6 +193,7 @@ test_files() {
 test_readiness() {
   local row reload_row='' each texts is_standby is_read_only bad_line archive_mode waiting failed replicas delay cluster_name failover_slots='' password_version='' answers=()
   local rules_hash=''
+  note_saved_directories
   as_owner=(timeout --foreground 20 "${as_owner[@]}")
   connection_options=$(list_connection_options)
   if ! ask_all_servers && ! row=$(PGAPPNAME=conclave PGCONNECT_TIMEOUT=15 sql "$READINESS_QUERY" 2>&1); then

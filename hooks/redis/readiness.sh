@@ -34,6 +34,7 @@ test_readiness() {
     [[ $said != *AUTH* && $said != *NOPERM* ]] || finding 5 "refuses a new connection of the hooks; check REDISCLI_AUTH, and their user's rights [hooks_refused]"
     return
   fi
+  if [[ $said =~ \"dir\",\"([^\"]+)\" ]]; then note_saved "${REDIS_DIR:-${BASH_REMATCH[1]}}"/*.saved-* "$notes".rdb.saved-*; fi
   parse_info memory "$said"
   if [[ ${memory[maxmemory_policy]:-} == noeviction ]] &&
     ((memory[maxmemory] > 0 && memory[used_memory] - memory[mem_not_counted_for_evict] > memory[maxmemory])); then
