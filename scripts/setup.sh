@@ -56,7 +56,7 @@ case "$what" in
     packages+=(fish zsh groff-base) # for completion and the man pages
     packages+=(systemd tzdata) # to verify the units, and for the windows of rollouts
     packages+=(git curl strace python3 procps util-linux iproute2 openssl clang-format mold)
-    packages+=(postgresql iputils-arping) # for the hooks that we ship
+    packages+=(postgresql pgbackrest iputils-arping) # for the hooks that we ship
     packages+=(nftables python3-psycopg2 python3-redis python3-urllib3) # for the chaos test
     optional+=(python3-etcd3gw) # for the manual
     packages+=(shellcheck) # for the test of scripts/lint.sh

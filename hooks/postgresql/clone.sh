@@ -1,19 +1,21 @@
 # shellcheck shell=bash
 # Carries out the plan `clone`; see plan.sh.
 
-# Sets `mappings`, the flags with which pg_basebackup puts each tablespace beside its directory. Ours then stay whole
-# until the clone is complete. A directory with another server's files gets no mapping, so pg_basebackup refuses it.
+# Sets `mappings`, the flags with which pg_basebackup puts each tablespace beside this host's directory for it. The present tablespaces then
+# stay whole until the clone is complete. If a directory has another server's files, pg_basebackup gets that directory, and refuses it.
 map_tablespaces() {
-  local ours location
-  mappings=() clone_tablespaces=() clone_disks=() ours=$(tablespaces_of "$data")
-  while IFS= read -r location; do
-    if [[ -d $location ]]; then clone_disks+=("$location"); elif [[ $location == /* ]]; then clone_disks+=("${location%/*}/"); fi
-    if is_replaceable "$location" && { grep -qxF "$location" <<< "$ours" || is_empty "$location"; }; then
-      run rm -rf "$location.conclave-clone"
-      clone_tablespaces+=("$location.conclave-clone")
-      mappings+=(--tablespace-mapping "${location//=/\\=}=${location//=/\\=}.conclave-clone")
+  local ours id theirs location
+  ours=$(tablespaces_of "$data")
+  while IFS='|' read -r id theirs && [[ -n $theirs ]]; do
+    location=$(readlink "$state/links/$id") || location=$theirs
+    if [[ -d $location ]]; then clone_disks+=("$location"); else clone_disks+=("${location%/*}/"); fi
+    locations+=("$location")
+    if is_replaceable "$location" && { [[ $ours$'\n' == *"|$location"$'\n'* ]] || is_empty "$location"; }; then
+      clone_tablespaces+=("$location.conclave-clone") location+=.conclave-clone
     fi
-  done < <(ask_leader 'SELECT pg_tablespace_location(oid) FROM pg_tablespace' 2> /dev/null || echo "$ours")
+    mappings+=(--tablespace-mapping "${theirs//=/\\=}=${location//=/\\=}")
+  done < <(ask_leader "SELECT oid, pg_tablespace_location(oid) FROM pg_tablespace WHERE pg_tablespace_location(oid) LIKE '/%'" 2> /dev/null || echo "$ours")
+  run rm -rf "${clone_tablespaces[@]}"
 }
 
 # Gives the tablespaces of the clone $1 their real names.
@@ -28,10 +30,10 @@ install_tablespaces() {
   done
 }
 
-# Prints the free space of all file systems that a clone would use.
+# Prints the free space of all file systems that a clone would use, without the room in which move_aside keeps a linked WAL directory.
 room_for_clone_kb() {
   { df -k --output=target,avail "$state" "${clone_disks[@]}" 2> /dev/null || true; } |
-    awk 'NR > 1 { free = $NF; $NF = ""; if (!seen[$0]++) sum += free } END { printf "%.0f\n", sum }'
+    awk -v wal="${wal:+$(run du -sk "$wal/" 2> /dev/null)}" 'NR > 1 { free = $NF; $NF = ""; if (!seen[$0]++) sum += free } END { printf "%.0f\n", sum - wal }'
 }
 
 # Each attempt forces a checkpoint on the leader. So a clone that did not fit is begun again only when there is room, or
@@ -44,11 +46,11 @@ check_room() {
     fail "has no room for a clone of $CONCLAVE_LEADER, which needs at least $((needs_kb / 1024 + 1)) MB; free some space beside $data"
 }
 
-# Copies the leader's database to $1. pg_basebackup first tells the size, without what it leaves out.
+# Copies the leader's database to $1. pg_basebackup prints the size first, so a clone that cannot fit is ended at once.
 take_base_backup() {
   local output backup line cause='' copied_kb=0 needs_kb=0 free_kb names flags=("${mappings[@]}")
   free_kb=$(room_for_clone_kb)
-  # If the leader counts a clone as a replica, as it does with `*`, an unfinished clone must confirm no commit. Without a slot, it confirms none.
+  # With `*` among its standbys, the leader would let an unfinished clone confirm commits. Without a slot, pg_basebackup confirms none.
   if ! names=$(ask_walsender 'SHOW synchronous_standby_names' 2> /dev/null) || names_replica "${names//[$'\t\n']/ }" conclave; then
     flags+=(--no-slot)
   fi
@@ -62,7 +64,7 @@ take_base_backup() {
       copied_kb=${BASH_REMATCH[1]} needs_kb=$((BASH_REMATCH[2] > needs_kb ? BASH_REMATCH[2] : needs_kb))
       if ((needs_kb > free_kb)); then kill "$backup" 2> /dev/null || true; fi
     elif [[ $line == *'No space left'* || $line == *'quota exceeded'* ]]; then
-      # The WAL came on top, or one of several disks is too small.
+      # The WAL has needed further room, or one of several disks is too small.
       needs_kb=$((needs_kb > free_kb ? needs_kb : free_kb + free_kb / 10 + 1))
     elif [[ -z $cause && $line == *error:* ]]; then
       cause=$line
@@ -78,30 +80,107 @@ take_base_backup() {
   fail "cannot clone $CONCLAVE_LEADER: ${cause:-pg_basebackup was interrupted}"
 }
 
+# Lets the operator's command fill the directory $1. Its output may have secrets, so that goes only to the log.
+restore_backup() {
+  local cause='' found location were_empty=()
+  # The command writes tablespaces to their final places.
+  if [[ -n $(tablespaces_of "$data") ]]; then retire_data; fi
+  for location in "${locations[@]}"; do if is_empty "$location"; then were_empty+=("$location"); fi; done
+  run mkdir "$1"
+  if ! while_filling "$1" run env PGDATA="$1" sh -c "$PG_CLONE_COMMAND"; then
+    cause="has failed; see conclave's log"
+  elif ! found=$(data=$1 && has_data && read_control && echo "$system"); then
+    cause="has left no database in the directory that it gets as PGDATA"
+  elif [[ $found != "$leader_system" ]]; then
+    cause="has restored a backup of another database"
+  # A copy of a file system also has the primary's lock file and slots.
+  elif ! run rm -rf "$1"/{postmaster.pid,pg_replslot/*} || ! while_filling "$1" run "$bin/initdb" --sync-only -D "$1"; then
+    cause="has left files that cannot be synced; see conclave's log"
+  fi
+  if [[ -n $cause ]]; then
+    for location in "${were_empty[@]}"; do run rm -rf "$location/PG_$version"_*; done
+    run rm -rf "$1"
+    fail "cannot clone $CONCLAVE_LEADER: PG_CLONE_COMMAND $cause"
+  fi
+  # The backup lacks commits that this host may have confirmed. Until on-follower removes this file, the server has no position, and cannot lead.
+  run touch "$1/conclave-catching-up"
+}
+
+# The lines that initdb writes into every postgresql.conf. They are no choice of this host's operator.
+INITDB_LINES='^(max_connections = 100|shared_buffers = 128MB|max_wal_size = 1GB|min_wal_size = 80MB)\b|^((log_)?timezone|datestyle|lc_|default_text_search)'
+
+# Prints the lines of postgresql.auto.conf that the clone $1 takes from the leader. A new server gets the settings for which it has no
+# value of its own. A server that had the database before ($2 is its identifier) gets only the restore_command that a backup needs.
+list_inherited_settings() {
+  local config=${config/#"$data"/$state/settings} configuration own line name
+  read_configuration
+  add_configuration "$state/settings/postgresql.auto.conf"
+  own=$'\n'$(grep -vE "$INITDB_LINES" <<< "$configuration")$'\nport \nprimary_conninfo \nprimary_slot_name '
+  while read -r line; do
+    name=${line%%[[:space:]=]*}
+    [[ $line == [a-zA-Z]* && $line != "$ALONE_LINE" && ${own,,} != *$'\n'"${name,,}"[[:space:]=]* ]] || continue
+    # pgBackRest writes the directory that it has filled into restore_command.
+    if [[ $2 != "$leader_system" || (-n ${PG_CLONE_COMMAND:-} && $name == restore_command) ]]; then printf '%s\n' "${line//"$1"/"$data"}"; fi
+  done < <(run cat "$1/postgresql.auto.conf" 2> /dev/null)
+}
+
+merge_settings() {
+  local file=$state/settings/postgresql.auto.conf text
+  text=$(list_inherited_settings "$@")
+  if [[ -e $file ]]; then
+    text+=${text:+$'\n'}$(run cat "$file")
+  else
+    file=$1/postgresql.auto.conf
+    if [[ -z $cluster && ${CONCLAVE_VALUE:-} =~ :([0-9]+)$ ]]; then run tee -a "$1/postgresql.conf" <<< "port = ${port:-${BASH_REMATCH[1]}}" > /dev/null; fi
+  fi
+  write_file "$file" <<< "$text"
+}
+
+# Sets `wal` to the directory that this host's pg_wal links to, if there is one.
+find_wal_directory() {
+  ! mountpoint -q "$data/pg_wal" || [[ -L $data/pg_wal ]] || fail "$data/pg_wal is a mount point; mount that disk elsewhere, and make pg_wal a link"
+  wal=$(readlink "$state/links/pg_wal") && [[ $wal != "$data"/* ]] || { wal= && return; }
+  run test -d "$wal" -a -w "$wal" || fail "has its pg_wal in $wal; mount or create that directory for $owner"
+  [[ $data/pg_wal -ef $wal || -z $(find_entries "$wal" -print -quit) ]] || fail "has its pg_wal in $wal, whose files may be another server's; move them away"
+}
+
+install_wal() {
+  [[ -n $wal && ! -L $1/pg_wal ]] || return 0
+  while_filling "$wal" copy_entries "$1/pg_wal" "$wal" || { find_entries "$wal" -exec rm -rf {} +; fail "cannot copy the clone's WAL to $wal"; }
+  run rm -rf "$1/pg_wal"
+  run ln -s "$wal" "$1/pg_wal"
+}
+
+retire_data() {
+  [[ -e $data ]] && ! run rmdir "$data" 2> /dev/null || return 0
+  stop_server
+  save_own_files
+  note_lost_slots
+  move_aside "$data" "keeps its former data directory"
+}
+
 clone() {
-  local new=$state/clone mappings clone_tablespaces clone_disks
+  local new=$state/clone former_system=${system:-} wal mappings=() clone_tablespaces=() clone_disks=() locations=()
   check_movable
   run rm -rf "$new"
+  is_empty "$data" || save_links
+  find_wal_directory
   map_tablespaces
-  check_room
-  say "clones $CONCLAVE_LEADER, because $1"
-  take_base_backup "$new"
-  run rm -f "$state/clone-size"
-  if has_data; then
-    stop_server
-    save_settings
-    note_lost_slots
+  # A replica that still streams would confirm commits that its clone lacks.
+  if [[ -e $state/rebuild ]]; then stop_server; identify_leader; fi
+  if [[ -n ${PG_CLONE_COMMAND:-} ]]; then
+    say "clones $CONCLAVE_LEADER with PG_CLONE_COMMAND, because $1"
+    restore_backup "$new"
+  else
+    check_room
+    say "clones $CONCLAVE_LEADER, because $1"
+    take_base_backup "$new"
   fi
-  # What was set with ALTER SYSTEM on the leader applies here too, unless this server has a value of its own.
-  run sed -i -E '/^ *(port|primary_conninfo|primary_slot_name)\b/d;'"/^$ALONE_LINE\$/d" "$new/postgresql.auto.conf"
-  if [[ -e $state/settings/postgresql.auto.conf ]]; then
-    run cat "$new/postgresql.auto.conf" "$state/settings/postgresql.auto.conf" | tac | awk '!seen[$0]++' | tac |
-      write_file "$state/settings/postgresql.auto.conf"
-  elif [[ -z $cluster && ${CONCLAVE_VALUE:-} =~ :([0-9]+)$ ]]; then
-    run tee -a "$new/postgresql.conf" <<< "port = ${port:-${BASH_REMATCH[1]}}" > /dev/null
-  fi
-  if [[ -e $data ]] && ! run rmdir "$data" 2> /dev/null; then move_aside "$data" "keeps its former data directory"; fi
+  retire_data
+  merge_settings "$new" "$former_system"
   remember_system "$leader_system"
   install_tablespaces "$new"
+  install_wal "$new"
   install_data "$new"
+  run rm -f "$state"/{clone-size,rebuild}
 }

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# Moves data directories with their tablespaces and settings, for a clone or a rewind. No data are deleted here.
+# Moves data directories with their tablespaces, WAL and settings, for a clone or a rewind. No data are lost here.
 
-# Prints the directories of the tablespaces that the data directory $1 links to.
-tablespaces_of() { run find "$1/pg_tblspc" -maxdepth 1 -type l -printf '%l\n' 2> /dev/null || true; }
+# Prints a line OID|DIRECTORY for each tablespace that the data directory $1 links to.
+tablespaces_of() { run find "$1/pg_tblspc" -maxdepth 1 -type l -printf '%f|%l\n' 2> /dev/null || true; }
 
 # Whether the tablespace directory $1 can be replaced with a rename.
 is_replaceable() { [[ $1 == /* && $1 != "$data"/* && ! -L $1 ]] && ! mountpoint -q "$1" && run test -w "${1%/*}"; }
@@ -19,9 +19,33 @@ move_directory() {
   run rm -f "$2/postmaster.pid"
 }
 
-# The directory $1 takes its tablespaces with it. Otherwise a server that is started on it would write into the live ones.
+# Passes the entries of the directory $1 to find's further arguments. At the top of a disk, lost+found belongs to root.
+find_entries() { run find "$1/" -mindepth 1 -maxdepth 1 ! -name lost+found "${@:2}"; }
+copy_entries() { find_entries "$1" -exec cp -a --reflink=auto -t "$2" {} + && find_entries "$2" -exec sync "$2" {} +; }
+
+# Runs the command after $1, which fills the directory $1. The hook's time limit starts only when that directory has not grown for ten minutes.
+while_filling() {
+  local job size last_size=0 since
+  "${@:2}" < /dev/null >&2 &
+  job=$!
+  until within 5000 has_exited "$job"; do
+    size=$(run du -skL "$1" 2> /dev/null) || true
+    [[ $size == "$last_size" ]] || last_size=$size since=$now
+    if ((now - since < 600)); then report progress; fi
+  done
+  wait "$job"
+}
+
+# Saves the directory $1 with its tablespaces and its WAL. Otherwise a server that is started on it would write into the live ones.
 move_aside() {
-  local suffix link location
+  local suffix link location wal=
+  # A linked WAL directory is often a mount point, so its files are copied.
+  if [[ -L $1/pg_wal && -d $1/pg_wal ]]; then
+    wal=$(realpath "$1/pg_wal")
+    run rm -rf "$1/conclave-wal"
+    run mkdir "$1/conclave-wal" && while_filling "$1/conclave-wal" copy_entries "$wal" "$1/conclave-wal" ||
+      { run rm -rf "$1/conclave-wal"; fail "cannot keep a copy of $wal; free some space beside $data"; }
+  fi
   printf -v suffix '.saved-%(%Y%m%d-%H%M%S)T' -1
   while [[ -e $data$suffix ]]; do suffix+=+; done
   for link in "$1"/pg_tblspc/*; do
@@ -37,6 +61,10 @@ move_aside() {
     run ln -sfn "$location$suffix" "$link"
   done
   move_directory "$1" "$data$suffix"
+  if [[ -n $wal ]]; then
+    run env -C "$data$suffix" sh -ec 'rm pg_wal; mv conclave-wal pg_wal; exec sync . ..'
+    [[ ! -d $wal ]] || find_entries "$wal" -exec rm -rf {} +
+  fi
   if [[ -L $data$suffix/postmaster.opts ]]; then run rm -f "$data$suffix/postmaster.opts"; fi
   say "$2 in $data$suffix"
 }
@@ -46,27 +74,46 @@ check_movable() {
   ! mountpoint -q "$data" || fail "$data is a mount point and cannot be moved aside; put data_directory one level below it"
 }
 
-# A rewind and a clone both bring the leader's configuration files. Ours wait in the state directory meanwhile.
-save_settings() {
-  run rm -rf "$state/settings"
-  run mkdir "$state/settings"
-  run find "$data" -mindepth 1 -maxdepth 1 \( -name '*.conf' -o -name conf.d -o -name 'server.*' \) \
-    -exec cp -a -t "$state/settings" {} +
-  local file
-  read_configuration
-  while read -r file; do
-    [[ $file == "$data"/* && -e $file && ! -e $state/settings/${file#"$data"/} ]] || continue
-    run env -C "$data" cp -a --parents "${file#"$data"/}" "$state/settings"
-  done < <(sed -n 's/^# includes //p' <<< "$configuration" | xargs -rd '\n' realpath -ms)
+# The entries of a data directory that PostgreSQL or the hooks make. All others belong to this host: settings, certificates, logs and links.
+MANAGED_FILES='base|global|PG_VERSION|pg_(commit_ts|dynshmem|logical|multixact|notify|replslot|serial|snapshots|stat|stat_tmp|subtrans|tblspc|twophase|wal|xact)'
+MANAGED_FILES+='|(backup_label|backup_manifest|tablespace_map|postmaster|current_logfiles|core|promote|pgsql_tmp|\.s\.PGSQL)(\.[^/]*)?|[^/]*\.signal|conclave-[^/]*'
+
+# Notes where this host has its WAL and its tablespaces. A relative link would break while the directory has another name.
+save_links() {
+  if [[ $(readlink "$data/pg_wal") == [!/]* ]]; then run ln -sfn "$(realpath -m "$data/pg_wal")" "$data/pg_wal"; fi
+  run rm -rf "$state/links"
+  run mkdir "$state/links"
+  run find "$data" -maxdepth 2 ! -readable ! -type l -prune -o -type l \( -name pg_wal -o -path '*/pg_tblspc/*' \) -exec cp -P -t "$state/links" {} +
 }
 
-# Makes the directory $1 the data directory. It cannot start yet, because it may have settings with which it would promote itself.
+# A rewind and a clone both bring the leader's files. This host's own files wait in the state directory meanwhile.
+save_own_files() {
+  local folder
+  run rm -rf "$state/settings"
+  run mkdir -p "$state"/{settings,logs}
+  # The logs may be large, so they are moved instead of copied.
+  folder=$(setting log_directory)
+  folder=${folder#"$data"/}
+  if [[ $folder =~ ^[^/.]+$ && ! $folder =~ ^($MANAGED_FILES)$ && -d $data/$folder && ! -e $state/logs/$folder ]]; then run mv "$data/$folder" "$state/logs"; fi
+  find_entries "$data" -regextype egrep \( -type l -name pg_stat_tmp -o ! -regex ".*/($MANAGED_FILES)" \( -type l -o -type f,d -readable \) \) \
+    -exec cp -a -t "$state/settings" {} +
+}
+
+# Removes the entries of the directory $1 for which this host has saved its own.
+remove_own_files() {
+  { run find "$state"/{settings,logs} -mindepth 1 -maxdepth 1 -printf '%f\0' 2> /dev/null || true; } | run env -C "$1" xargs -r0 rm -rf --
+}
+
+restore_own_files() { remove_own_files "$1" && { [[ ! -d $state/settings ]] || run cp -a "$state/settings/." "$1"; }; }
+
+# Makes the directory $1 the data directory. The server cannot start yet, because it may have settings with which it would promote itself.
 install_data() {
-  if [[ -d $state/settings ]]; then run cp -a --remove-destination "$state/settings/." "$1"; fi
+  restore_own_files "$1"
+  if [[ -d $state/logs ]]; then find_entries "$state/logs" -exec mv --backup=numbered -t "$1" {} +; fi
   run touch "$1/standby.signal"
   run rm -f "$1/recovery.signal" "$state/has-led"
   link_options "$1"
-  run find "$1" -maxdepth 1 -type f,d -exec sync {} +
+  run find "$1" -maxdepth 2 -type f,d -readable -exec sync {} +
   run mv -T "$1" "$data"
   run sync "${data%/*}"
 }

@@ -12,50 +12,57 @@
 
 plan_following() {
   local -A fact=()
-  local name value
+  local name value plan=stream
   while IFS='=' read -r name value; do fact[$name]=$value; done
   local timeline=${fact[timeline]:-} history=${fact[leader_history]:-} oldest=${fact[leader_oldest_wal]:-0} fork=
   local unrelated="the leader has never been on this server's timeline"
   local wal_is_gone="the leader has deleted WAL that this server needs; a larger wal_keep_size avoids that"
-  # The position at which the leader has left our timeline.
+  local rebuild="to rebuild this replica, run touch ${fact[data]}.conclave/rebuild"
+  # The position at which the leader has left this server's timeline.
   if [[ ";$history" =~ \;$timeline\ ([0-9A-F]+)/([0-9A-F]+) ]]; then
     fork=$((16#${BASH_REMATCH[1]} << 32 | 16#${BASH_REMATCH[2]}))
   fi
 
   if [[ -z ${fact[leader_system]:-} ]]; then
-    echo "refuse ${fact[leader]} does not identify itself"
+    plan="refuse ${fact[leader]} does not identify itself"
+  elif [[ ${fact[wants_rebuild]:-} == yes ]]; then
+    plan="clone the operator has asked for a rebuild" fact[is_catching_up]=no
   elif [[ -n ${fact[rewind_error]:-} ]]; then
-    echo "clone ${fact[rewind_error]}"
+    plan="clone ${fact[rewind_error]}"
   elif [[ ${fact[system]:-} != "${fact[leader_system]}" ]]; then
     if [[ ${fact[has_user_data]:-} == no ]]; then
-      echo "clone ${fact[data]} is empty"
+      plan="clone ${fact[data]} is empty"
+    elif [[ -z ${fact[system]:-} ]]; then
+      plan="refuse cannot read ${fact[data]}/global/pg_control; $rebuild"
     else
-      echo "refuse ${fact[data]} holds another database than ${fact[leader]} does;" \
-        "to clone the leader, stop the server and move that directory away"
+      plan="refuse ${fact[data]} holds another database than ${fact[leader]} does; $rebuild"
     fi
   elif [[ -n $timeline ]] && [[ $history != "${fact[history]:-}"* || ($timeline != "${fact[leader_timeline]}" && -z $fork) ]]; then
-    echo "clone $unrelated"
+    plan="clone $unrelated"
   elif [[ ${fact[is_restored]:-} == yes || $history =~ \ restored(\;#[^\;]*)*\;$timeline\  ]]; then
-    echo "clone a restored backup has written other WAL on this server's timeline"
+    plan="clone a restored backup has written other WAL on this server's timeline"
   elif [[ $timeline == "${fact[leader_timeline]}" && ${fact[was_primary]:-} == yes ]]; then
     # Both have been primaries on one timeline.
-    echo "clone $unrelated"
+    plan="clone $unrelated"
   elif [[ -n $fork ]] && ((fact[last_start] >= fork)); then
     if [[ ${fact[logs_hints]:-} == no ]]; then
-      echo "clone a rewind needs wal_log_hints = on"
+      plan="clone a rewind needs wal_log_hints = on"
     elif ((oldest > fork)); then
-      echo "clone $wal_is_gone"
+      plan="clone $wal_is_gone"
     else
-      echo "rewind $fork"
+      plan="rewind $fork"
     fi
   elif [[ ${fact[is_stalled]:-} == yes ]] && ((oldest > ${fact[last_end]:-oldest} || ${fact[refused_requests]:-0} >= 3)); then
-    echo "clone $wal_is_gone"
-  else
-    echo stream
+    plan="clone $wal_is_gone"
   fi
+  # Another clone would restore the same backup again, and fill the disk with saved directories.
+  if [[ ${fact[is_catching_up]:-} == yes && $plan =~ ^(clone|rewind) ]]; then
+    plan="refuse the backup from PG_CLONE_COMMAND cannot catch up with ${fact[leader]}; check restore_command, or take a new backup; $rebuild"
+  fi
+  echo "$plan"
 }
 
-# Whether the error $1 of a PostgreSQL program may be gone at the next attempt, without any change of a setting or a right.
+# Whether the error $1 of a PostgreSQL program may be gone at the next attempt, without any change of a setting or a permission.
 is_passing_error() {
   local pattern='too many (clients|connections)|slots are reserved|exceeds max_wal_senders|terminating connection|canceling'
   pattern+='|closed the connection|closed unexpectedly|was lost|Connection (refused|reset)|timeout expired|timed out|unreachable|No route'

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Carries out the plan `rewind`; see plan.sh.
 
-# A rewind undoes the transactions that the leader lacks. Somebody may need them.
+# A rewind undoes the transactions that the leader lacks. This keeps a copy, because somebody may need them.
 save_discarded() {
   local copy=$state/copy original=$data needs_kb free_kb said
   if read_control && read_last_record && ! has_commits_since "$1"; then return; fi
@@ -13,8 +13,8 @@ save_discarded() {
     ((needs_kb < free_kb)) || fail "has transactions that the leader lacks, and no room for a copy of $data;" \
       "free $needs_kb kB, or set PG_REWIND_KEEPS=wal"
   fi
-  # The guard is a link to nowhere, and the lock files of a start that it refuses come and go.
-  if ! said=$(run mkdir "$copy" 2>&1 && run find "$original/" -mindepth 1 -maxdepth 1 ! -name 'postmaster.*' ! -name '.s.PGSQL.*' \
+  # postmaster.opts is a broken link now (see guard.sh), and each refused start creates and removes lock files.
+  if ! said=$(run mkdir "$copy" 2>&1 && run find "$original/" -mindepth 1 -maxdepth 1 ! -name 'postmaster.*' ! -name '.s.PGSQL.*' ! -xtype l \
     -exec cp -RLp --reflink=auto -t "$copy" {} + 2>&1); then
     # The part that was copied may be what fills the disk.
     run rm -rf "$copy"
@@ -24,7 +24,7 @@ save_discarded() {
   move_aside "$copy" "has transactions that the leader lacks, and keeps them"
 }
 
-# Until the leader's next checkpoint, pg_rewind sees the leader's former timeline. If PGUSER may not ask for one, this prints that and fails.
+# Until the leader's next checkpoint, pg_rewind sees the leader's former timeline. If PGUSER may not run CHECKPOINT, this prints why and fails.
 checkpoint_leader() {
   local said
   said=$(LC_ALL=C ask_leader CHECKPOINT 2>&1) && return
@@ -33,8 +33,8 @@ checkpoint_leader() {
   return 1
 }
 
-# While this note lies in the directory of a rewind, pg_rewind has changed nothing there. The recovery before it writes WAL of its own,
-# so the directory is good only for a rewind, and only from a leader with the noted history.
+# The file conclave-intact says that pg_rewind has not changed the directory yet. But the crash recovery before pg_rewind has written WAL,
+# so the directory is good only for another attempt at the rewind, from a leader with the noted history.
 note_intact() { write_file "$state/rewind/conclave-intact" <<< "$1 $leader_system $leader_history"; }
 
 # Also sets `fork`.
@@ -53,7 +53,8 @@ rewind() {
   if [[ ! -d $work ]]; then
     check_movable
     save_discarded "$fork"
-    save_settings
+    save_links
+    save_own_files
     note_lost_slots
     # A half-rewound directory is corrupt. Under another name, nothing starts it if this hook is interrupted.
     move_directory "$data" "$work"
@@ -61,15 +62,18 @@ rewind() {
     note_intact "$fork"
   fi
   run rm -f "$work/standby.signal"
-  # pg_rewind needs a clean shutdown, and all WAL since the fork.
+  # pg_rewind needs a clean shutdown, and all WAL since the fork. It fails at a read-only file, and at a link where the leader has a file.
   said=$(run "$bin/postgres" --single -D "$work" -c data_directory="$work" -c config_file="${config/#"$data"/$work}" \
-    -c wal_keep_size=1000GB template1 2>&1 < /dev/null) && run rm "$work/conclave-intact" && run sync "$work" &&
+    -c wal_keep_size=1000GB template1 2>&1 < /dev/null) && run rm "$work/conclave-intact" && run sync "$work" && remove_own_files "$work" &&
     said=$(LC_ALL=C on_leader pg_rewind --progress --target-pgdata "$work" --source-server "$connection_options dbname=postgres" 2>&1) ||
     result=$?
   if ((result == 0)); then
     install_data "$work"
     say "is rewound to $fork"
-  elif [[ $said != *'need to copy'* ]] && { ((result == 128 + 9 || result == 128 + 15)) || is_passing_error "$said"; }; then
+    return
+  fi
+  restore_own_files "$work"
+  if [[ $said != *'need to copy'* ]] && { ((result == 128 + 9 || result == 128 + 15)) || is_passing_error "$said"; }; then
     # pg_rewind says how much it needs to copy before it changes the first file.
     note_intact "$fork"
     fail "cannot rewind yet: ${said##*$'\n'}"

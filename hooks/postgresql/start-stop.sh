@@ -132,7 +132,7 @@ fail_with_log() {
     awk '/(FATAL|PANIC)[:,"]/ && !/starting up|accepting connections|shutting down|administrator command/ {
            text = $0; getline; if (/DETAIL:/) text = text " " $0 }
          END { gsub(/[0-9-]+ [0-9:.]+ [A-Z]+ \[[0-9]+\] /, "", text); print text }') || true
-  fail "$1; see ${logs[-1]}. ${cause:-${2:-}}"
+  fail "$1${advice:+; $advice}; see ${logs[-1]}. ${cause:-${2:-}}"
 }
 
 # PostgreSQL does not start while its lock files name any process of its user. That may be a zombie in a container without

@@ -96,7 +96,7 @@ await_streaming() {
       last_progress=$progress since=$now looked=$now
     fi
     if ((now - since >= PATIENCE_S)); then
-      [[ -z $refusal ]] || fail "cannot ask the server as PG_SUPERUSER $superuser: $refusal"
+      [[ -z $refusal ]] || fail "cannot ask the server as PG_SUPERUSER $superuser; $advice. $refusal"
       fail_with_log "does not stream from $CONCLAVE_LEADER yet"
     fi
     if ((now - looked >= 2)); then

@@ -17,7 +17,7 @@ foreach(group IN ITEMS hooks_test.Roles hooks_test.Repairs hooks_test.Tablespace
         copies_test.Copies copies_test.Alone copies_test.Replay copies_test.Effects copies_test.Adoption
         copies_test.Clocks service_manager_test.ServiceManager readiness_test.Readiness readiness_test.Rewinds
         readiness_test.Logins readiness_test.Commands readiness_test.Reloads readiness_test.Restores
-        readiness_test.Drift)
+        readiness_test.Drift clones_test.OwnFiles clones_test.Rebuilds)
   string(REGEX REPLACE ".*[.]" failover_hooks_ name ${group})
   string(TOLOWER ${name} name)
   conclave_python_test(${name} long ${group})
@@ -28,6 +28,7 @@ endforeach()
 conclave_python_test(failover_upgrades long upgrades_test.EarlierSite)
 conclave_python_test(failover_major_version long upgrades_test.MajorVersion)
 conclave_python_test(failover_patching long patching_test.Patching)
+conclave_python_test(failover_hooks_backups long clones_test.Backups)
 conclave_python_test(failover_hooks_debian long hooks_test.Debian)
 conclave_python_test(failover_hooks_failover_slots_newest long settings_test.FailoverSlots readiness_test.SlotCopies)
 set_property(TEST failover_hooks_failover_slots_newest APPEND PROPERTY ENVIRONMENT

@@ -47,7 +47,13 @@ class Plans(unittest.TestCase):
             (dict(system=None, has_user_data="no"), "clone /data is empty"),
             (dict(system=8, has_user_data="no"), "clone /data is empty"),
             (dict(system=8, has_user_data="yes"), "refuse .*another database"),
-            (dict(system=None), "refuse"),
+            (dict(system=None), "refuse cannot read .*touch /data.conclave/rebuild$"),
+            (dict(system=None, wants_rebuild="yes"), "clone .*rebuild"),
+            (dict(is_catching_up="yes", wants_rebuild="yes"), "clone .*rebuild"),
+            (dict(leader_system="", wants_rebuild="yes"), "refuse"),
+            (dict(is_catching_up="yes"), "stream$"),
+            (dict(is_catching_up="yes", is_stalled="yes", refused_requests=3), "refuse .*new backup"),
+            (dict(is_catching_up="yes", last_start=4096), "refuse .*new backup"),
             (dict(leader_system="", has_user_data="no"), "refuse"),
         ]:
             with self.subTest(facts):
