@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# from_patroni.sh BUILD: takes a synchronous site of Debian's Patroni over, as docs/postgresql.md says. Then dpkg installs
+# from_patroni.sh BUILD: takes a synchronous site of Debian's Patroni over, as docs/postgresql-patroni.md says. Then dpkg installs
 # PostgreSQL again on each machine, as an unattended upgrade would, and the primary loses power. Last come a rewind and a
 # hand-over with Restart=always in PostgreSQL's unit.
 # shellcheck source-path=SCRIPTDIR
