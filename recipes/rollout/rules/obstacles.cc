@@ -34,10 +34,7 @@ bool is_soaking(const Snapshot& snapshot, const RolloutPlan& plan, std::int64_t 
   const std::int64_t soak_ms = soak_of(plan).count();
   if (soak_ms == 0) return false;
   if (snapshot.soak_timer_ms == soak_ms) return snapshot.soak_timer_running;
-  // The store has no timer of the length that the plan sets for the wait between waves, so use the
-  // wall clock. This happens if release 0.2.0, which starts no timers, began or changed the wait.
-  const bool was_lengthened = snapshot.soak_timer_ms != 0 && snapshot.soak_timer_ms < soak_ms;
-  if (was_lengthened && snapshot.soak_timer_running) return true;
+  // Release 0.2.0 started no timers, so a soak that it began is measured by the wall clock.
   return now_ms < snapshot.ended_ms + plan.soak.count();
 }
 

@@ -97,7 +97,7 @@ struct StoredPlan {
   bool inherited = false;
   std::string local_zone{};
   // The id of the cluster in which the plan was started or last resumed, or 0 if that cluster has
-  // no id. Release 0.2.0 drops this field whenever it writes the plan.
+  // no id. The plans of release 0.2.0 lack this field.
   std::optional<std::uint64_t> cluster{};
   // The time of the last `resume` command, raised if needed to exceed any earlier start or resume.
   std::int64_t resumed_ms = 0;

@@ -64,14 +64,9 @@ void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
 
 std::string why_restored(const Snapshot& snapshot) {
   if (!snapshot.plan) return "";
-  const std::optional<std::uint64_t>& recorded = snapshot.plan->cluster;
-  // A plan without a cluster id was written by release 0.2.0, which resumes a rollout without
-  // deleting the key that marks a restore. So obey that key only if it is no older than the plan.
-  if (!recorded)
-    return snapshot.restored_revision >= snapshot.plan_revision ? snapshot.restored : "";
-  if (*recorded == 0 || snapshot.cluster == 0 || *recorded == snapshot.cluster) {
+  const std::uint64_t recorded = snapshot.plan->cluster.value_or(0);
+  if (recorded == 0 || snapshot.cluster == 0 || recorded == snapshot.cluster)
     return snapshot.restored;
-  }
   return "the store was restored into another cluster, and may have forgotten a stop or a pause";
 }
 

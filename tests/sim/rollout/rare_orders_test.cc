@@ -244,12 +244,6 @@ TEST_F(RareRolloutOrders, AWaiterPausesAStoreWhoseRevisionWasRaisedByTheRestore)
   serve(waiter, {Instant(std::chrono::seconds(10)), kNowMs});
   EXPECT_TRUE(snapshot().holders.empty());
   EXPECT_NE(snapshot().restored, "");
-
-  // The resume of release 0.2.0 writes the plan without the fields that it does not know.
-  StoredPlan plan = snapshot().plan.value();
-  plan.cluster.reset();
-  ASSERT_TRUE(commit({.success = {Put{.key = keys_.plan, .value = plan.encode()}}}));
-  EXPECT_EQ(snapshot().restored, "");
 }
 
 TEST_F(RareRolloutOrders, AWaiterThatMissedTheOutageLetsPermitsComeBackFirst) {
