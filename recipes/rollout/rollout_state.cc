@@ -223,7 +223,7 @@ class ReportReader {
         show(listed(id), report);
       } else if (report.token.empty()) {
         add_refusal(id, report, /*still_waits=*/kv.lease != 0);
-      } else if (std::ranges::count(snapshot_.holders, report.token, &Holder::token) > 0) {
+      } else if (std::ranges::contains(snapshot_.holders, report.token, &Holder::token)) {
         // A restore usually changes the cluster's id. A report of 0.11 does not have that id.
         const bool is_old = report.cluster == 0 || snapshot_.cluster == 0
                                 ? !snapshot_.restored.empty()
@@ -473,8 +473,8 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
       const std::string key = Keys::of(Keys(permit.rollout).holders, permit.id);
       return !permit.is_counted() &&
              (capacity.counted_permits().contains(key) ||
-              std::ranges::count(permit.services, service.term.service) > 0 ||
-              std::ranges::count(drains, permit.id, &Drain::id) > 0);
+              std::ranges::contains(permit.services, service.term.service) ||
+              std::ranges::contains(drains, permit.id, &Drain::id));
     });
     if (planned != services.other_permits.end()) {
       first_lack->text += " while " + planned->id + " holds a permit of " + planned->rollout;
@@ -587,7 +587,7 @@ class AdmissibleHostFinder {
   bool surely_passes(const RolloutHost& host, RolloutReason reason) const {
     switch (reason) {
       case RolloutReason::canaries_first:
-        return std::ranges::count(canaries_, host.id) > 0;
+        return std::ranges::contains(canaries_, host.id);
       case RolloutReason::wave_at_work:
       case RolloutReason::soaking:
       case RolloutReason::waves_over:

@@ -56,7 +56,7 @@ Match match(const LocatedHost& machine, const Location& location) {
   const registry::Origin& origin = location.origin;
   if (!machine.fingerprint.empty() && !origin.fingerprint.empty()) {
     const auto has_name = [&machine](const std::string& name) {
-      return !name.empty() && std::ranges::count(machine.shared_names, name) > 0;
+      return !name.empty() && std::ranges::contains(machine.shared_names, name);
     };
     const bool is_from_here = is_same_network(machine.fingerprint, origin.fingerprint) ||
                               has_name(network_in(origin.fingerprint));
@@ -71,7 +71,7 @@ Match match(const LocatedHost& machine, const Location& location) {
     if (origin.has_address && is_from_here) return Match::yes;
     if (origin.has_address && !may_be_own) return Match::no;
   }
-  if (std::ranges::count(machine.hosts, location.host) > 0) return Match::yes;
+  if (std::ranges::contains(machine.hosts, location.host)) return Match::yes;
   const bool has_its_name = !location.host_name.empty() && location.host_name == machine.host_name;
   return has_its_name ? Match::namesake : Match::no;
 }

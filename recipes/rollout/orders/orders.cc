@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/printing.h"
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/spelling.h"
 #include "conclave/rollout/orders/plan_change.h"
@@ -17,10 +18,10 @@ namespace {
 
 using OrderKind = RolloutOrder::Kind;
 
-// The RolloutEvent::kind of each command, indexed by RolloutOrder::Kind.
-constexpr std::array<const char*, 13> kOrderEvents{"plan",  "set",    "pause", "resume", "forgive",
-                                                   "hold",  "unhold", "skip",  "retry",  "release",
-                                                   "abort", "delete", "retire"};
+std::string event_of(OrderKind kind) {
+  if (kind == OrderKind::start) return "plan";
+  return std::string(kind == OrderKind::erase ? "delete" : enumerator_name(kind));
+}
 
 Error refused_order(std::string why) {
   return {Errc::refused, std::move(why)};
@@ -327,8 +328,7 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
   // Always rewrite the plan. That wakes the first waiting host, and keeps any host from taking a
   // permit on the basis of a read from before this command.
   change.write(plan);
-  change.announce({kOrderEvents.at(static_cast<std::size_t>(order.kind)), order.host,
-                   plan.terms.version, order.reason});
+  change.announce({event_of(order.kind), order.host, plan.terms.version, order.reason});
   Txn txn = change.txn();
   txn.compares.push_back(modified_at(keys.restored, snapshot.restored_revision));
   // When creating a plan, fail if another plan was created and deleted since our read. If that

@@ -323,7 +323,7 @@ void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusa
 // Whether canaries are pending, and this host is a canary or must be repaired before them.
 bool AcquireMachine::goes_first(const Reading& reading) const {
   if (reading.canaries_due.empty()) return false;
-  return std::ranges::count(reading.canaries_due, request_.id) > 0 ||
+  return std::ranges::contains(reading.canaries_due, request_.id) ||
          reading.needs.call_for(survey_.missing_from);
 }
 
@@ -548,7 +548,7 @@ bool AcquireMachine::learn_names(const GroupSurvey& survey) {
   for (const auto& [found, known] : {std::pair(&survey.aliases, &request_.drain_aliases),
                                      std::pair(&survey.shared_names, &request_.drain_names)}) {
     for (const std::string& name : *found) {
-      if (std::ranges::count(*known, name) > 0) continue;
+      if (std::ranges::contains(*known, name)) continue;
       known->push_back(name);
       has_learned = true;
     }
@@ -674,7 +674,7 @@ void AcquireMachine::check_admission(const Reading& reading, const Txn& txn) con
                          plan.zone_limit->of(plan.fleet),
                  "a permit exceeds the limit of its zone");
   for (const std::string& key : {keys_.plan, keys_.tally, keys_.failures, keys_.restored}) {
-    CONCLAVE_CHECK(std::ranges::count(txn.compares, key, &Compare::key) > 0,
+    CONCLAVE_CHECK(std::ranges::contains(txn.compares, key, &Compare::key),
                    "an admission does not compare " + key);
   }
 }

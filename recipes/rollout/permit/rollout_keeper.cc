@@ -197,7 +197,7 @@ bool RolloutKeeper::free_earlier_permit(machine::Clocks clocks) {
 
 std::string RolloutKeeper::why_revoked() const {
   const std::string permit = "the permit of " + permit_.holder.id + " in " + keys_.name;
-  if (has_yielded_) return permit + " is given back, because a later version has started";
+  if (has_yielded_) return permit + " is released, because a later version has started";
   if (!snapshot_.receipt && !permit_.holder.machine.empty() && is_outdated()) {
     return permit + " has ended already: the host's state file is older than the store";
   }

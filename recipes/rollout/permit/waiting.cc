@@ -21,7 +21,7 @@ constexpr Duration kRevokeTimeout = std::chrono::seconds(1);
 // this prefix followed by digits, and higher keys go first. So a letter puts a host ahead of the
 // others with the same first digit.
 std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool is_away) {
-  const bool canary = std::ranges::count(canaries_due(snapshot), snapshot.id) > 0;
+  const bool canary = std::ranges::contains(canaries_due(snapshot), snapshot.id);
   if (is_away) return snapshot.record.begun ? "2z" : "2x";
   if (canary) return is_exempt ? "2x" : "2";
   // A full wave admits only retrying hosts, so those must queue ahead of new hosts.

@@ -19,8 +19,7 @@ constexpr std::size_t kInstanceComparesMax = 112;
 
 // Returns the canonical form of `drain_host`, or "" if that is not a valid host.
 std::string host_named(const std::string& drain_host) {
-  const Result<std::string> name = registry::checked_host(drain_host);
-  return name ? *name : "";
+  return registry::checked_host(drain_host).value_or("");
 }
 
 }  // namespace

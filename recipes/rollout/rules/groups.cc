@@ -28,7 +28,7 @@ bool could_lead_elsewhere(const Group::Member& member) {
 
 bool is_permit_of(const Holder& permit, const Group& group, const Group::Member& member) {
   if (permit.groups.empty()) return is_permit_at(permit, member.hosts);
-  return std::ranges::count(permit.groups, group.line_of(member)) > 0;
+  return std::ranges::contains(permit.groups, group.line_of(member));
 }
 
 // Whether `permit` belongs to another machine of the group. A candidate leaves its election while
@@ -38,7 +38,7 @@ bool is_permit_of_other_member(const Holder& permit, const Group& group) {
   const auto member = std::ranges::find_if(group.members, is_its);
   if (member != group.members.end()) return !member->is_own;
   return !group.election.empty() &&
-         std::ranges::count(elections_in(permit.groups), group.election) > 0;
+         std::ranges::contains(elections_in(permit.groups), group.election);
 }
 
 std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
@@ -124,7 +124,7 @@ std::string Group::text() const {
 }
 
 void Group::mark_own(const std::vector<Match>& matches) {
-  const Match best = std::ranges::count(matches, Match::yes) > 0 ? Match::yes : Match::namesake;
+  const Match best = std::ranges::contains(matches, Match::yes) ? Match::yes : Match::namesake;
   for (std::size_t i = 0; i < members.size(); ++i) members[i].is_own = matches.at(i) == best;
 }
 
@@ -206,7 +206,7 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
   const auto with_way_on = [&](RolloutRefusal refusal, const std::string& group) {
     if (refusal.reason != RolloutReason::group_short) return refusal;
     if (short_group != nullptr) *short_group = group;
-    if (std::ranges::count(canaries_due(snapshot), snapshot.id) > 0) {
+    if (std::ranges::contains(canaries_due(snapshot), snapshot.id)) {
       refusal.text += "; if the repair needs this version, run " +
                       advised_command("rollout skip", {keys.name, snapshot.id});
     } else {

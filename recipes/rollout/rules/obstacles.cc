@@ -27,7 +27,7 @@ bool is_wave_full(const std::vector<std::int64_t>& sizes, const Tally& tally) {
 }
 
 bool is_wave_at_work(const Snapshot& snapshot) {
-  return std::ranges::count(snapshot.holders, snapshot.round(), &Holder::round) > 0;
+  return std::ranges::contains(snapshot.holders, snapshot.round(), &Holder::round);
 }
 
 bool is_soaking(const Snapshot& snapshot, const RolloutPlan& plan, std::int64_t now_ms) {
@@ -178,7 +178,7 @@ std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& w
   }
   const std::vector<std::string> canaries = canaries_due(snapshot);
   const bool goes_first =
-      std::ranges::count(canaries, snapshot.id) > 0 || (is_needed && !canaries.empty());
+      std::ranges::contains(canaries, snapshot.id) || (is_needed && !canaries.empty());
   if (!canaries.empty() && !goes_first) {
     std::string text = "canaries have to succeed first:";
     for (const std::string& canary : canaries) text.append(" ").append(canary);

@@ -22,8 +22,8 @@ struct AbsentMachine {
   bool runs(const Location& instance) const { return match(machine, instance) == Match::yes; }
   bool is_in(const ServiceGroup& service) const {
     const auto is_its = [this](const Location& instance) { return runs(instance); };
-    return std::ranges::count(permit->services, service.name) > 0 ||
-           std::ranges::count(service.drains, permit->id, &Drain::id) > 0 ||
+    return std::ranges::contains(permit->services, service.name) ||
+           std::ranges::contains(service.drains, permit->id, &Drain::id) ||
            std::ranges::any_of(service.serving, is_its) ||
            std::ranges::any_of(service.idle, is_its);
   }

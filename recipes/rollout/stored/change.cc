@@ -47,7 +47,7 @@ bool Change::is_current(const Holder& holder) const {
 }
 
 bool Change::is_canary(const std::string& id) const {
-  return snapshot_.plan && std::ranges::count(snapshot_.plan->terms.canaries, id) > 0;
+  return snapshot_.plan && std::ranges::contains(snapshot_.plan->terms.canaries, id);
 }
 
 void Change::put(std::string key, std::string value) {
@@ -107,7 +107,7 @@ bool Change::start_recheck_deadline(const RolloutPlan& plan) {
 }
 
 void Change::pass_canary(const std::string& id) {
-  if (is_canary(id) && std::ranges::count(tally_.canaries_passed, id) == 0) {
+  if (is_canary(id) && !std::ranges::contains(tally_.canaries_passed, id)) {
     tally_.canaries_passed.push_back(id);
   }
 }

@@ -55,7 +55,7 @@ Result<OrderFlags> order_flags(const Arguments& arguments, OrderKind kind) {
 }
 
 void warn_operator(const std::string& text) {
-  say("warning: " + printable(text));
+  if (!text.empty()) say("warning: " + printable(text));
 }
 
 // Every other host would wait for ever for a canary that cannot run.
@@ -120,8 +120,8 @@ Result<void> give_order(Store& store, const Rollout& rollout, const OrderFlags& 
     return check_safeguards(store, before, plan, flags);
   });
   if (!after) return after.error();
-  if (!flags.remarks.warning.empty()) warn_operator(flags.remarks.warning);
-  if (!flags.remarks.doubt.empty()) warn_operator(flags.remarks.doubt);
+  warn_operator(flags.remarks.warning);
+  warn_operator(flags.remarks.doubt);
   const RolloutPlan named = flags.settings.named();
   if (named.windows.empty() && named.blackouts.empty()) return {};
   std::ranges::for_each(rollout::Windows::warnings(after->windows, after->blackouts),
@@ -180,7 +180,7 @@ int run_retire(Arguments arguments) {
                                          arguments.get(kNamespaceFlag)};
   const Result<std::vector<std::string>> names = Rollout::names(*client);
   if (!names) return fail(with_needed_permissions(listing, names.error()));
-  if (std::ranges::count(*names, id) > 0) return fail(usage_error("HOST must follow " + id));
+  if (std::ranges::contains(*names, id)) return fail(usage_error("HOST must follow " + id));
   int status = -1;
   for (const std::string& name : *names) {
     if (!should_retire(*client, name, id)) continue;

@@ -189,7 +189,7 @@ int run_rollout_wait(const Arguments& arguments) {
     }
     version = state.plan.version;
     // No other process may have seen the deadline pass, so store the failure.
-    if (std::ranges::count(state.hosts, RolloutHost::State::overdue, &RolloutHost::state) > 0) {
+    if (std::ranges::contains(state.hosts, RolloutHost::State::overdue, &RolloutHost::state)) {
       static_cast<void>(rollout.count_overdue());
     }
     if (state.outcome == RolloutState::Outcome::under_way) {

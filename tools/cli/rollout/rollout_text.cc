@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <ranges>
 #include <utility>
 #include <vector>
 
@@ -27,9 +28,7 @@ std::string plan_time_text(std::chrono::milliseconds time) {
 }
 
 std::vector<std::string> wave_texts(const RolloutPlan& plan) {
-  std::vector<std::string> texts(plan.waves.size());
-  std::ranges::transform(plan.waves, texts.begin(), &Share::text);
-  return texts;
+  return {std::from_range, plan.waves | std::views::transform(&Share::text)};
 }
 
 constexpr std::size_t kNamedHostsMax = 10;

@@ -138,7 +138,7 @@ function ask(question) {
 /** @param {boolean} may  by the user's rights @param {Question} question */
 export function actionButton(may, question) {
   if (!state.frame || state.frame.refusal) return null;
-  const hindrance = !may ? "Your user has no right to do this"
+  const hindrance = !may ? "Your user has no permission to do this"
     : state.frame.trouble || state.offline ? "Not while the cluster is unreachable" : "";
   return h("button", {
     type: "button", disabled: hindrance !== "", title: hindrance || question.title, onclick: () => ask(question),

@@ -147,7 +147,7 @@ std::string other_version_text(const ServiceView& service, const Items& rollouts
   for (const auto& [name, item] : rollouts) {
     const RolloutState& one = item.as<RolloutRecord>().state;
     if (one.plan.is_standing() || (last != nullptr && one.started_ms < last->started_ms)) continue;
-    if (std::ranges::count(service.instances(), one.plan.version, version_of) > 0) last = &one;
+    if (std::ranges::contains(service.instances(), one.plan.version, version_of)) last = &one;
   }
   if (last == nullptr || last->outcome >= RolloutState::Outcome::stopped || last->paused) return "";
   const std::int64_t due = last->plan.fleet - last->done - last->skipped - last->failed;

@@ -22,7 +22,7 @@ std::string successor_of(const KeyCache& keys, const StoreState& state, const st
                          const std::string& id) {
   for (const auto& [other, item] : state[Section::rollouts]) {
     const RolloutState& later = item.as<RolloutRecord>().state;
-    if (!later.plan.is_standing() && std::ranges::count(later.hosts, id, &RolloutHost::id) > 0 &&
+    if (!later.plan.is_standing() && std::ranges::contains(later.hosts, id, &RolloutHost::id) &&
         rollout::has_replaced(keys.entry(rollout::Keys(other).plan), later.started_ms,
                               keys.entry(rollout::Keys(name).plan), /*is_same_work=*/true)) {
       return other;

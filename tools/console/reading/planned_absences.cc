@@ -19,7 +19,7 @@ bool is_about_absence(const summary::Finding& finding) {
 bool is_permit_of(const rollout::Holder& permit, const std::string& election,
                   const std::string& name, const std::string& url) {
   const std::string line = rollout::Group{.election = election}.line_of({.name = printable(name)});
-  if (!permit.groups.empty()) return std::ranges::count(permit.groups, line) > 0;
+  if (!permit.groups.empty()) return std::ranges::contains(permit.groups, line);
   return is_permit_at(permit, {host_in_address(url)});
 }
 

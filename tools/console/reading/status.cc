@@ -70,7 +70,7 @@ std::vector<Op> reads_of_history(const Model& model) {
 
 void record_vanished(Names& names, const std::string& key) {
   const auto add = [](std::vector<std::string>& all, const std::string& name) {
-    if (all.size() < kVanishedMax && std::ranges::count(all, name) == 0) all.push_back(name);
+    if (all.size() < kVanishedMax && !std::ranges::contains(all, name)) all.push_back(name);
   };
   // An election's history key is never deleted, so it does not show that the election ran recently.
   const auto name = election::election_of(key);

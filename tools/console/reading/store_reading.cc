@@ -245,7 +245,7 @@ std::vector<std::string> find_namespaces(Client& client, const KeyRanges& ranges
       if (!read) return found;
       for (const KeyValue& kv : read->kvs) {
         const std::string own = namespace_of(kv.key);
-        if (!own.empty() && std::ranges::count(found, own) == 0) found.push_back(own);
+        if (!own.empty() && !std::ranges::contains(found, own)) found.push_back(own);
       }
       // etcd counts all remaining keys for each page, which is slow in a large store.
       if (!read->more || (read->count > 20'000 && BootClock::now() > slow_after)) break;

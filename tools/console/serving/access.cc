@@ -54,7 +54,7 @@ std::optional<http::Response> cross_site_refusal(const AccessRules& rules,
   }
   if (const auto given = request.header("origin")) {
     const std::string origin = lower_cased(*given);
-    if (authority_of(origin) != authority && std::ranges::count(rules.origins, origin) == 0) {
+    if (authority_of(origin) != authority && !std::ranges::contains(rules.origins, origin)) {
       return http::text_response(403, "pages of " + origin + " may not use this console; if that" +
                                           " is its own address, name it with --origin");
     }

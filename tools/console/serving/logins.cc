@@ -46,7 +46,7 @@ std::shared_ptr<Viewer> Logins::by_password(const std::string& user,
 
 std::shared_ptr<Viewer> Logins::add(std::shared_ptr<Viewer> viewer, bool is_scrape, Instant now) {
   // Store even a duplicate from a concurrent login, so that take_ended() disposes of it.
-  if (std::ranges::count(viewers_, viewer, &Use::viewer) == 0) viewers_.push_back({viewer, now});
+  if (!std::ranges::contains(viewers_, viewer, &Use::viewer)) viewers_.push_back({viewer, now});
   if (auto first = by_password(viewer->user(), viewer->client.options().password))
     viewer = std::move(first);
   Use& use = *std::ranges::find(viewers_, viewer, &Use::viewer);

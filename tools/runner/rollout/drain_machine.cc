@@ -123,7 +123,7 @@ std::vector<DrainMachine::Action> DrainMachine::take_actions() {
                    "a drain changes before earlier requests are fenced off");
   }
   if (pending_ == Request::write && awaits_instances(config_.goal)) {
-    CONCLAVE_CHECK(edited_ < awaited_, "an instance is put back without being awaited");
+    CONCLAVE_CHECK(edited_ < awaited_, "an instance returns to service without being awaited");
   }
   CONCLAVE_CHECK(has_ended_ || pending_ != Request::none || proceed_at_ != Instant::max(),
                  "a drain would wait for ever");
@@ -515,7 +515,7 @@ void DrainMachine::await(Instant now, const TxnResult& response, const rollout::
     // An instance that an operator has taken out of service replaces nothing, however old it is.
     const bool is_out = is_out_by_operator(key_in(response, target.key));
     const bool was_up =
-        (own && !own->is_late) || (!is_out && std::ranges::count(config_.awaited, target.key) > 0);
+        (own && !own->is_late) || (!is_out && std::ranges::contains(config_.awaited, target.key));
     const bool is_missed = was_up && !is_up;
     needs_instance_ = needs_instance_ || was_up;
     if (own && is_up && !is_out) returned_.push_back(target.key);
@@ -647,7 +647,7 @@ void DrainMachine::note_edit() {
   if (!has_instance_) return;
   const KeyValue stored{.value = new_value_};
   if (drains() || !takes_out_of_service(stored)) {
-    if (std::ranges::count(changed_, target.text()) > 0) return;
+    if (std::ranges::contains(changed_, target.text())) return;
     changed_.push_back(target.text());
     if (config_.goal == Goal::keep) note("drained " + target.text());
   } else if (awaits_instances(config_.goal)) {

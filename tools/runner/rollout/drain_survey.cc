@@ -76,7 +76,7 @@ bool DrainSurvey::is_own_leader(const registry::EntryName& name, const KeyValue&
 
 void DrainSurvey::add_containers(const std::vector<std::string>& names) {
   for (const std::string& name : names) {
-    if (std::ranges::count(machine_.shared_names, name) == 0) machine_.shared_names.push_back(name);
+    if (!std::ranges::contains(machine_.shared_names, name)) machine_.shared_names.push_back(name);
   }
 }
 
@@ -130,7 +130,7 @@ bool DrainSurvey::spares(const DrainTarget& target) const {
   };
   return scope_.spares_last && count_in_service(substitutes_, service) == 0 &&
          std::ranges::none_of(own_drains_, is_of_service) &&
-         std::ranges::count(other_drains_, service, &OtherDrain::service) == 0;
+         !std::ranges::contains(other_drains_, service, &OtherDrain::service);
 }
 
 // Instances that a failed run waited for stay in the list until their service has as many up again.
@@ -164,7 +164,7 @@ void DrainSurvey::take_instance(const registry::EntryName& name, const KeyValue&
     add(std::move(target));
   }
   if (!is_own_leader(name, kv)) return;
-  if (scope_.covers(name.service) && std::ranges::count(led_services_, name.service) == 0) {
+  if (scope_.covers(name.service) && !std::ranges::contains(led_services_, name.service)) {
     led_services_.push_back(name.service);
   }
   // Drain the leader's future replica entry now, so that it gets no requests after the hand-over.
@@ -219,7 +219,7 @@ void DrainSurvey::mark_newcomers(bool has_begun) {
   std::map<std::string, int> vacancies;  // by service
   std::set<std::string> services_with_loss;
   for (const auto& [key, drained] : own_drains_) {
-    const bool is_there = std::ranges::count(targets_, key, &DrainTarget::key) > 0;
+    const bool is_there = std::ranges::contains(targets_, key, &DrainTarget::key);
     // After a reboot, an agent announces the former entries again until it finds them dead.
     const bool is_up = is_there && !idle_keys_.contains(key);
     if (!is_up) services_with_loss.insert(drained.instance.service);
@@ -252,9 +252,9 @@ void DrainSurvey::end_first_pass(bool has_begun) {
 // Hosts behind different routers may have the same address. So the address of a drain decides
 // alone only if the drain or this host has no fingerprint.
 bool DrainSurvey::is_drain_of_host(const rollout::Drain& drain, const DrainTarget& target) const {
-  if (std::ranges::count(targets_, target.key, &DrainTarget::key) > 0) return true;
+  if (std::ranges::contains(targets_, target.key, &DrainTarget::key)) return true;
   if (own_drains_.contains(target.key)) return true;
-  return std::ranges::count(machine_.hosts, drain.host) > 0 &&
+  return std::ranges::contains(machine_.hosts, drain.host) &&
          (drain.id == drain_.id || machine_.fingerprint.empty() || drain.fingerprint.empty() ||
           rollout::installation_in(drain.fingerprint) ==
               rollout::installation_in(machine_.fingerprint));

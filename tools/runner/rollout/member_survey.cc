@@ -101,7 +101,7 @@ class MemberSurveyor {
     if (by_address == 1) return;
     const std::vector<Match> identified = identify_members(by_address > 1 || has_peer_port());
     is_forwarded_ = by_address == 0;
-    if (is_forwarded_ || std::ranges::count(identified, Match::yes) > 0) {
+    if (is_forwarded_ || std::ranges::contains(identified, Match::yes)) {
       group_.mark_own(identified);
     }
   }
@@ -170,7 +170,7 @@ class MemberSurveyor {
     std::vector<Match> matches;
     for (std::size_t i = 0; i < ids_.size(); ++i) {
       const rollout::Location location{.host_name = rollout::first_label(group_.members[i].name)};
-      matches.push_back(std::ranges::count(own, ids_[i]) > 0 ? Match::yes : match(named, location));
+      matches.push_back(std::ranges::contains(own, ids_[i]) ? Match::yes : match(named, location));
     }
     return matches;
   }

@@ -156,7 +156,7 @@ std::vector<std::string> own_hosts() {
   for (const std::string& bridge : default_bridge_addresses()) std::erase(hosts, bridge);
   const auto add = [&hosts](const std::string& name) {
     const Result<std::string> host = registry::checked_host(name);
-    if (!host || host->starts_with("localhost") || std::ranges::count(hosts, *host) > 0) return;
+    if (!host || host->starts_with("localhost") || std::ranges::contains(hosts, *host)) return;
     hosts.push_back(*host);
   };
   const std::string name = own_host_name();

@@ -47,7 +47,7 @@ std::vector<conclave::Compare> compares_of_host(const std::vector<KeyValue>& kvs
       compares.push_back(modified_at(registry::override_key(name->service, name->id), 0));
     } else if (!compares.empty() && compares.back().key == kv.key) {
       compares.back().number = kv.mod_revision;
-    } else if (std::ranges::count(drains, kv.mod_revision, &rollout::Drain::mod_revision) > 0) {
+    } else if (std::ranges::contains(drains, kv.mod_revision, &rollout::Drain::mod_revision)) {
       compares.push_back(modified_at(kv.key, kv.mod_revision));
     }
   }

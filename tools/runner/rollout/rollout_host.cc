@@ -406,7 +406,7 @@ void RolloutHostMachine::tell_of_drain() {
   if (!instances.empty()) ports_.tell("drained " + instances);
   if (drainer_->lacks_permission()) {
     run_.warn(
-        "it was not fully drained and protected, because its user lacks a right that its log "
+        "it was not fully drained and protected, because its user lacks a permission that its log "
         "names");
   }
 }

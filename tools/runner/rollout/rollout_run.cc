@@ -90,7 +90,7 @@ void RolloutRun::break_off(std::string why) {
 }
 
 void RolloutRun::warn(const std::string& text) {
-  if (std::ranges::count(warnings, text) == 0) warnings.push_back(text);
+  if (!std::ranges::contains(warnings, text)) warnings.push_back(text);
 }
 
 void RolloutRun::recorded() {
