@@ -162,7 +162,7 @@ Result<HostsLayout> take_hosts_header(std::string_view& text) {
       const std::vector<std::size_t> hosts = columns_headed(layout.header, kHostHeadings);
       const std::vector<std::size_t> zones = columns_headed(layout.header, kZoneHeadings);
       // Neither the title "Our hosts" nor the comment "; hosts" is a header.
-      const bool needs_zone = separators == kListSeparators || line.starts_with(';');
+      const bool needs_zone = separators == kListSeparators || trimmed(line).starts_with(';');
       if (hosts.empty() || (needs_zone && zones.empty())) continue;
       if (hosts.size() > 1 || zones.size() > 1) {
         return wrong_hosts_line(number, "name only one column host, and only one zone");

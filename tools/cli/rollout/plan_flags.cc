@@ -13,7 +13,6 @@
 #include "conclave/base/text/text.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/text.h"
-#include "conclave/cli/rollout/hosts_file.h"
 #include "conclave/rollout/plan/windows.h"
 
 namespace conclave::cli {
@@ -111,7 +110,7 @@ Result<RolloutPlan::KeepUp> parse_keep_up(const std::string& text) {
   return RolloutPlan::KeepUp{std::string(trimmed(text.substr(0, equals))), instances};
 }
 
-Result<std::vector<RolloutPlan::Host>> plan_hosts(HostsRemarks& remarks, const Arguments& arguments,
+Result<std::vector<RolloutPlan::Host>> plan_hosts(HostsFile& listed, const Arguments& arguments,
                                                   TextFlag flag) {
   const std::string path = arguments.get(flag);
   if (path.empty()) return empty_plan_list(flag);
@@ -120,14 +119,15 @@ Result<std::vector<RolloutPlan::Host>> plan_hosts(HostsRemarks& remarks, const A
   if (!bytes) return usage_error("--hosts: " + bytes.error().message);
   const Result<HostsFile> file = parse_hosts_file(*bytes);
   if (!file) return usage_error(path + ": " + file.error().message);
-  if (!file->warning.empty()) remarks.warning = path + ": " + file->warning;
-  if (!file->doubt_about_zones.empty()) remarks.doubt = path + ": " + file->doubt_about_zones;
-  return file->hosts;
+  listed = *file;
+  for (std::string* remark : {&listed.warning, &listed.doubt_about_zones})
+    if (!remark->empty()) remark->insert(0, path + ": ");
+  return listed.hosts;
 }
 
 }  // namespace
 
-Result<rollout::PlanChange> plan_flags(const Arguments& arguments, HostsRemarks& remarks) {
+Result<rollout::PlanChange> plan_flags(const Arguments& arguments, HostsFile& listed) {
   rollout::PlanChange settings;
   std::optional<Error> first_error;
   const auto take = [&]<class T>(auto flag, T RolloutPlan::*term, const auto& read) {
@@ -152,7 +152,7 @@ Result<rollout::PlanChange> plan_flags(const Arguments& arguments, HostsRemarks&
   take(kCanaryFlag, &RolloutPlan::canaries, plan_list);
   take(kWavesFlag, &RolloutPlan::waves, plan_items<Share, parse_wave>);
   take(kKeepUpFlag, &RolloutPlan::keep_up, plan_items<RolloutPlan::KeepUp, parse_keep_up>);
-  take(kHostsFlag, &RolloutPlan::hosts, std::bind_front(plan_hosts, std::ref(remarks)));
+  take(kHostsFlag, &RolloutPlan::hosts, std::bind_front(plan_hosts, std::ref(listed)));
   if (first_error) return *first_error;
   return settings;
 }

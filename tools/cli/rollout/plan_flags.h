@@ -1,10 +1,10 @@
 #pragma once
 
 #include <array>
-#include <string>
 
 #include "conclave/base/result.h"
 #include "conclave/cli/args/parse.h"
+#include "conclave/cli/rollout/hosts_file.h"
 #include "conclave/rollout/orders/plan_change.h"
 
 namespace conclave::cli {
@@ -71,15 +71,8 @@ inline constexpr auto kRolloutSetFlags = [] {
   return flags;
 }();
 
-// Holds HostsFile's `warning` and `doubt_about_zones`, each prefixed with the --hosts file's name.
-struct HostsRemarks {
-  std::string warning{};
-  std::string doubt{};
-};
-
 // Returns the plan settings that the flags of `rollout start` or `rollout set` give. It reads the
-// file of --hosts, and adds warnings about that file to `remarks`. Errors: invalid_argument, naming
-// the flag. The plan as a whole is validated later, by RolloutPlan::check().
-Result<rollout::PlanChange> plan_flags(const Arguments& arguments, HostsRemarks& remarks);
+// file of --hosts into `listed`. Errors: invalid_argument, naming the flag. The plan as a whole is validated later, by RolloutPlan::check().
+Result<rollout::PlanChange> plan_flags(const Arguments& arguments, HostsFile& listed);
 
 }  // namespace conclave::cli

@@ -32,7 +32,7 @@ struct OrderFlags {
   RolloutOrder order{};
   rollout::PlanChange settings{};  // for start and set
   bool json = false;
-  HostsRemarks remarks{};
+  HostsFile listed{};
 };
 
 Result<OrderFlags> order_flags(const Arguments& arguments, OrderKind kind) {
@@ -43,7 +43,7 @@ Result<OrderFlags> order_flags(const Arguments& arguments, OrderKind kind) {
   if (arguments.takes(kOrderReasonFlag)) order.reason = arguments.get(kOrderReasonFlag);
   if (arguments.takes(kOrderForceFlag)) order.force = arguments.get(kOrderForceFlag);
   if (!rollout::has_plan(order)) return flags;
-  Result<rollout::PlanChange> settings = plan_flags(arguments, flags.remarks);
+  Result<rollout::PlanChange> settings = plan_flags(arguments, flags.listed);
   if (!settings) return settings.error();
   flags.settings = *std::move(settings);
   if (order.kind == OrderKind::start) {
@@ -103,7 +103,8 @@ Result<void> check_minimums(Store& store, const RolloutPlan& before, const Rollo
 Result<void> check_safeguards(Store& store, const RolloutState& before, const RolloutPlan& plan,
                               const OrderFlags& flags) {
   const RolloutPlan named = flags.settings.named();
-  if (plan.zone_limit && !flags.remarks.doubt.empty()) return usage_error(flags.remarks.doubt);
+  if (plan.zone_limit && !flags.listed.doubt_about_zones.empty())
+    return usage_error(flags.listed.doubt_about_zones);
   if (plan.version == before.plan.version && plan.recheck && !before.plan.recheck &&
       before.done > 0) {
     return usage_error(
@@ -120,8 +121,8 @@ Result<void> give_order(Store& store, const Rollout& rollout, const OrderFlags& 
     return check_safeguards(store, before, plan, flags);
   });
   if (!after) return after.error();
-  warn_operator(flags.remarks.warning);
-  warn_operator(flags.remarks.doubt);
+  warn_operator(flags.listed.warning);
+  warn_operator(flags.listed.doubt_about_zones);
   const RolloutPlan named = flags.settings.named();
   if (named.windows.empty() && named.blackouts.empty()) return {};
   std::ranges::for_each(rollout::Windows::warnings(after->windows, after->blackouts),
