@@ -9,7 +9,7 @@ add_custom_command(OUTPUT ${embedded}
 conclave_room(console
   SOURCES acting/action.cc acting/carry_out.cc acting/overriding.cc acting/silencing.cc
           reading/silence.cc reading/silence_rules.cc reading/findings.cc reading/informer.cc
-          reading/hosts.cc reading/key_cache.cc reading/left_drains.cc reading/rights.cc reading/state_cache.cc
+          reading/hosts.cc reading/key_cache.cc reading/left_drains.cc reading/permissions.cc reading/state_cache.cc
           reading/planned_absences.cc reading/status.cc reading/store_reading.cc
           serving/access.cc serving/fleet_pages.cc serving/key_pages.cc serving/logins.cc
           serving/page_text.cc serving/pages.cc serving/site.cc ${embedded}

@@ -11,7 +11,7 @@
 #include "conclave/console/acting/action.h"
 #include "conclave/console/acting/carry_out.h"
 #include "conclave/console/reading/left_drains.h"
-#include "conclave/console/reading/rights.h"
+#include "conclave/console/reading/permissions.h"
 #include "conclave/console/reading/state_cache.h"
 #include "conclave/console/serving/access.h"
 #include "conclave/console/serving/page_text.h"
@@ -258,17 +258,17 @@ TEST(Findings, OfCandidatesThatCouldNotTakeOver) {
   EXPECT_THAT(findings(), ElementsAre("db paused", "db absent", "db unfit"));
 }
 
-TEST(Rights, RangesThatTouchCountAsOne) {
+TEST(Permissions, RangesThatTouchCountAsOne) {
   const std::string zero(1, '\0');
   EXPECT_THAT(merged({{"c", "d"}, {"a", "b"}, {"b", "c"}, {"z", "y"}, {"x", ""}, {"y", "z"}}),
               ElementsAre(KeyRange{"a", "d"}, KeyRange{"x", ""}));
-  const Rights rights{{KeyRange::of_request(zero, zero)},
-                      {KeyRange::of_prefix("a/"), KeyRange::of_request("b/", "")}};
-  EXPECT_TRUE(rights.reads_everything());
-  EXPECT_TRUE(rights.may_change("a/"));
-  EXPECT_TRUE(rights.may_change("a/b/"));
-  EXPECT_FALSE(rights.may_change("a"));
-  EXPECT_FALSE(rights.may_change("b/"));
+  const Permissions permissions{{KeyRange::of_request(zero, zero)},
+                                {KeyRange::of_prefix("a/"), KeyRange::of_request("b/", "")}};
+  EXPECT_TRUE(permissions.reads_everything());
+  EXPECT_TRUE(permissions.may_change("a/"));
+  EXPECT_TRUE(permissions.may_change("a/b/"));
+  EXPECT_FALSE(permissions.may_change("a"));
+  EXPECT_FALSE(permissions.may_change("b/"));
 }
 
 TEST(Scope, IncludesTheEntriesOfItsElectionsAndLimitsBrowsing) {

@@ -67,7 +67,7 @@ int run_hosts(const Arguments& arguments) {
   if (!read) return fail(read.error());
   const console::Model& model = **read;
   if (const auto& error = model.error()) return fail(of_store(*error));
-  if (!model.rights.reads_everything())
+  if (!model.permissions.reads_everything())
     say("this user may read only some keys, so hosts may be missing");
   const std::vector<KnownHost> hosts = console::hosts_of(model);
   if (!arguments.operands.empty()) {

@@ -134,7 +134,7 @@ StatusPart cluster_part(const Model& model, std::int64_t now_ms, bool has_prefix
     }
   } else if (has_prefixes) {
     part.heading += "; only the keys of --prefixes are read";
-  } else if (!model.rights.reads_everything()) {
+  } else if (!model.permissions.reads_everything()) {
     part.heading += "; this user may read only some keys";
   }
   part.is_alarming = is_unhealthy || model.error();
@@ -148,9 +148,9 @@ StatusPart attention_part(const Model& model, std::int64_t now_ms) {
   const auto problems = std::ranges::count(findings, true, &Finding::is_problem);
   StatusPart part{problems == 0 ? "Nothing needs attention"
                                 : formatted("Needs attention: {}", problems)};
-  if (problems == 0 && model.rights.reads.empty()) {
+  if (problems == 0 && model.permissions.reads.empty()) {
     part.heading = "Whether anything needs attention is unknown, because this user may read no key";
-  } else if (problems == 0 && model.rights.reads != model.rights.scope) {
+  } else if (problems == 0 && model.permissions.reads != model.permissions.scope) {
     part.heading += " among the keys that this user may read";
   }
   part.is_alarming = problems > 0;
@@ -171,7 +171,7 @@ StatusPart attention_part(const Model& model, std::int64_t now_ms) {
 std::string silence_hint(const Model& model, const console::Names& expected) {
   std::vector<console::ProblemId> ids;
   for (const Finding& one : model.cache.findings()) {
-    if (one.is_problem && can_be_silenced(one) && model.rights.may_change(one.id().key()))
+    if (one.is_problem && can_be_silenced(one) && model.permissions.may_change(one.id().key()))
       ids.push_back(one.id());
   }
   if (ids.empty() || model.error()) return "";
@@ -318,7 +318,7 @@ std::string status_json(const StatusFlags& flags, const console::Model& model) {
   out.add("members", Json::array(now.cluster.members, status_of_member));
   out.add("attention", Json::array(model.cache.findings(), finding_json));
   if (!model.is_loaded) return out.line();
-  out.add("sees_all_keys", model.rights.reads_everything());
+  out.add("sees_all_keys", model.permissions.reads_everything());
   Json unknown = Json::object();
   for (const auto& [section, recipe] : console::kRecipes) {
     out.add(recipe.plural, Json::array(now[section], status_of_item));
@@ -370,7 +370,7 @@ int run_status(const Arguments& arguments) {
   if (status != 0) return status;
   if (const auto& error = model.error()) return fail(of_store(*error));
   // A user who may read no key would miss every problem, so do not report success.
-  return model.cache.problems() == 0 && !model.rights.reads.empty() ? 0 : kNeedsAttention;
+  return model.cache.problems() == 0 && !model.permissions.reads.empty() ? 0 : kNeedsAttention;
 }
 
 constexpr Flag kOverallStatusFlags[] = {

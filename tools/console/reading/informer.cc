@@ -250,17 +250,17 @@ Result<void> Informer::load(const std::stop_token& stop) {
   if (options_.is_anonymous) {
     if (Result<void> open = check_open_to_all(client_, stop); !open) return open;
   }
-  Result<Rights> rights = read_permissions(client_, options_.scope, stop);
-  if (!rights) return rights.error();
-  Result<KeyCache> keys = read_recipe_keys(client_, *rights, stop);
+  Result<Permissions> permissions = read_permissions(client_, options_.scope, stop);
+  if (!permissions) return permissions.error();
+  Result<KeyCache> keys = read_recipe_keys(client_, *permissions, stop);
   if (!keys) return keys.error();
-  Result<PolledItems> polled = read_polled_items(client_, rights->reads, stop);
+  Result<PolledItems> polled = read_polled_items(client_, permissions->reads, stop);
   if (!polled) return polled.error();
   change([&](Model& model, std::int64_t /*now_ms*/) {
-    if (model.is_loaded && model.rights.reads != rights->reads) model.cache.forget();
+    if (model.is_loaded && model.permissions.reads != permissions->reads) model.cache.forget();
     model.cache.load(*std::move(keys));
     model.cache.set_polled(*std::move(polled));
-    model.rights = *std::move(rights);
+    model.permissions = *std::move(permissions);
     model.names = {};
     model.is_loaded = true;
     model.needs_login = false;
@@ -270,12 +270,12 @@ Result<void> Informer::load(const std::stop_token& stop) {
 }
 
 void Informer::follow(const std::stop_token& stop) {
-  const auto [rights, revision] = with_model(
-      [](const Model& model) { return std::pair(model.rights, model.cache.keys().revision); });
+  const auto [permissions, revision] = with_model(
+      [](const Model& model) { return std::pair(model.permissions, model.cache.keys().revision); });
   RangeFollowers followers(
-      client_, rights.reads,
+      client_, permissions.reads,
       {.after = revision, .detail = machine::Detail::count, .probe_interval = kPollInterval});
-  NameFollower names(client_, intersection(rights.reads, rights.browsable));
+  NameFollower names(client_, intersection(permissions.reads, permissions.browsable));
   while (!stop.stop_requested() && !must_reload_) {
     std::vector<Event> events;
     for (auto& [index, update] : followers.take(stop, kClockInterval)) {
@@ -316,7 +316,7 @@ void Informer::poll(const std::stop_token& stop) {
       ClusterState cluster = read_cluster(client_, before, stop);
       const auto expires_ms = read_expiries(client_, leases, stop);
       const KeyRanges readable = with_model(
-          [](const Model& model) { return model.error() ? KeyRanges() : model.rights.reads; });
+          [](const Model& model) { return model.error() ? KeyRanges() : model.permissions.reads; });
       auto bridges = read_bridges_within(client_, readable);
       Result<PolledItems> polled = read_polled_items(client_, readable, stop);
       if (stop.stop_requested()) return;
@@ -326,7 +326,7 @@ void Informer::poll(const std::stop_token& stop) {
           model.cache.set_bridges(std::move(bridges));
         }
         // The permissions may have changed meanwhile. After an error, the last state stays.
-        if (polled && model.is_loaded && readable == model.rights.reads)
+        if (polled && model.is_loaded && readable == model.permissions.reads)
           model.cache.set_polled(*std::move(polled));
         model.cache.set_expiries(expires_ms);
         return add_sample(model, now_ms);
@@ -339,21 +339,21 @@ void Informer::poll(const std::stop_token& stop) {
 }
 
 void Informer::check_permissions(const std::stop_token& stop, bool is_thorough) {
-  const auto rights = with_model([](const Model& model) {
-    return model.is_loaded && !model.error() ? std::optional(model.rights) : std::nullopt;
+  const auto permissions = with_model([](const Model& model) {
+    return model.is_loaded && !model.error() ? std::optional(model.permissions) : std::nullopt;
   });
-  if (!rights) return;
+  if (!permissions) return;
   if (options_.is_anonymous) {
     const Result<void> open = check_open_to_all(client_, stop);
     if (!open && open.error().code == Errc::permission_denied) record_error(open.error());
     return;
   }
   // Probe the whole ranges, because a follower probes only one key of a large range.
-  const Result<std::int64_t> probed = probe_ranges(client_, rights->reads, {.stop = stop});
+  const Result<std::int64_t> probed = probe_ranges(client_, permissions->reads, {.stop = stop});
   if (!probed) return record_error(probed.error());
   if (!is_thorough) return;
-  const Result<Rights> now = read_permissions(client_, options_.scope, stop);
-  if (now && *now != *rights) must_reload_ = true;
+  const Result<Permissions> now = read_permissions(client_, options_.scope, stop);
+  if (now && *now != *permissions) must_reload_ = true;
 }
 
 }  // namespace conclave::console

@@ -9,8 +9,8 @@
 #include <string_view>
 
 #include "conclave/console/reading/partial_store.h"
+#include "conclave/console/reading/permissions.h"
 #include "conclave/console/reading/recipes.h"
-#include "conclave/console/reading/rights.h"
 
 namespace conclave::console {
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <utility>
 
-#include "conclave/console/reading/rights.h"
+#include "conclave/console/reading/permissions.h"
 #include "conclave/console/reading/state_cache.h"
 
 namespace conclave::console {
@@ -44,7 +44,7 @@ struct Model {
   }
 
   StateCache cache;
-  Rights rights{};
+  Permissions permissions{};
   bool is_loaded = false;
   // True if authentication is on and the client has no user, or its password is no longer valid.
   // The cache is then empty.

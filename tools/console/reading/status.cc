@@ -32,7 +32,7 @@ constexpr std::size_t kVanishedMax = 20;
 // Adds the key ranges below `root` that belong to none of `items`. Reading only these gaps keeps
 // the cost independent of the number of live instances.
 void add_gaps(std::vector<KeyRange>& gaps, const std::string& root, const Items& items,
-              const Rights& rights) {
+              const Permissions& permissions) {
   std::set<std::string> ends{prefix_end(root)};
   for (const auto& item : items) {
     ends.insert(std::string(root).append(session::encode_part(item.first)).append("/"));
@@ -40,7 +40,7 @@ void add_gaps(std::vector<KeyRange>& gaps, const std::string& root, const Items&
   std::string begin = root;
   for (const std::string& end : ends) {
     const KeyRange gap{std::exchange(begin, prefix_end(end)), end};
-    for (const KeyRange& readable : rights.reads) {
+    for (const KeyRange& readable : permissions.reads) {
       KeyRange part = gap.intersection(readable);
       if (!part.is_empty()) gaps.push_back(std::move(part));
     }
@@ -51,8 +51,8 @@ void add_gaps(std::vector<KeyRange>& gaps, const std::string& root, const Items&
 std::vector<Op> reads_of_history(const Model& model) {
   const StoreState& now = model.cache.state();
   std::vector<KeyRange> gaps;
-  add_gaps(gaps, std::string(roots::kElections), now[Section::elections], model.rights);
-  add_gaps(gaps, registry::registry_prefix(), now[Section::services], model.rights);
+  add_gaps(gaps, std::string(roots::kElections), now[Section::elections], model.permissions);
+  add_gaps(gaps, registry::registry_prefix(), now[Section::services], model.permissions);
   const std::int64_t revision = model.cache.keys().revision;
   std::vector<Op> reads;
   for (std::int64_t back = 1; back < std::min(revision, kLookBackRevisions); back += 1 + back / 4) {
@@ -111,16 +111,16 @@ Names find_vanished(Client& client, const Model& model) {
 }
 
 Result<void> load_once(Client& client, const Scope& scope, Model& model) {
-  Result<Rights> rights = read_permissions(client, scope);
-  if (!rights) return rights.error();
-  Result<KeyCache> keys = read_recipe_keys(client, *rights);
+  Result<Permissions> permissions = read_permissions(client, scope);
+  if (!permissions) return permissions.error();
+  Result<KeyCache> keys = read_recipe_keys(client, *permissions);
   if (!keys) return keys.error();
-  Result<PolledItems> polled = read_polled_items(client, rights->reads);
+  Result<PolledItems> polled = read_polled_items(client, permissions->reads);
   if (!polled) return polled.error();
   model.cache.load(*std::move(keys));
   model.cache.set_polled(*std::move(polled));
   model.cache.refresh(session::wall_clock_ms());
-  model.rights = *std::move(rights);
+  model.permissions = *std::move(permissions);
   model.is_loaded = true;
   return {};
 }
@@ -135,7 +135,7 @@ Result<std::vector<std::string>> item_names(Client& client, const summary::Recip
 Result<std::vector<ProblemId>> problem_ids(Client& client, bool of_silences) {
   Model model({});
   if (Result<void> loaded = load_once(client, {}, model); !loaded) return loaded.error();
-  model.cache.set_bridges(read_bridges_within(client, model.rights.reads));
+  model.cache.set_bridges(read_bridges_within(client, model.permissions.reads));
   model.cache.refresh(session::wall_clock_ms());
   std::vector<ProblemId> ids;
   if (of_silences) {
@@ -180,7 +180,7 @@ Result<std::unique_ptr<Model>> read_status(Client& client, const InformerOptions
   StateCache& cache = model->cache;
   if (const Result<void> loaded = load_once(client, options.scope, *model)) {
     cache.set_vanished(find_vanished(client, *model));
-    cache.set_bridges(read_bridges_within(client, model->rights.reads));
+    cache.set_bridges(read_bridges_within(client, model->permissions.reads));
     cache.set_expiries(read_expiries(client, cache.detached_leases(0)));
   } else if (loaded.error().code == Errc::permission_denied) {
     return loaded.error();

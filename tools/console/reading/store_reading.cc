@@ -262,7 +262,8 @@ std::vector<std::string> find_namespaces(Client& client, const KeyRanges& ranges
 
 }  // namespace
 
-Result<Rights> read_permissions(Client& client, const Scope& scope, const std::stop_token& stop) {
+Result<Permissions> read_permissions(Client& client, const Scope& scope,
+                                     const std::stop_token& stop) {
   const CallOptions options{.stop = stop};
   const KeyRanges wanted = scope.ranges();
   KeyRanges tried = scope.prefixes.empty() ? recipe_roots() : wanted;
@@ -274,11 +275,12 @@ Result<Rights> read_permissions(Client& client, const Scope& scope, const std::s
   KeyRanges within = intersection(permissions->reads, silence_keys());
   within.append_range(wanted);
   within = merged(std::move(within));
-  return Rights{intersection(permissions->reads, within), intersection(permissions->writes, within),
-                permissions->is_of_login ? wanted : scope.browsable_without_login(), within};
+  return Permissions{intersection(permissions->reads, within),
+                     intersection(permissions->writes, within),
+                     permissions->is_of_login ? wanted : scope.browsable_without_login(), within};
 }
 
-Result<KeyCache> read_recipe_keys(Client& client, const Rights& permissions,
+Result<KeyCache> read_recipe_keys(Client& client, const Permissions& permissions,
                                   const std::stop_token& stop) {
   for (int attempt = 1;; ++attempt) {
     Result<KeyCache> keys = read_recipe_keys_once(client, permissions.reads, stop);

@@ -8,7 +8,7 @@
 
 #include "conclave/client/client.h"
 #include "conclave/console/reading/key_cache.h"
-#include "conclave/console/reading/rights.h"
+#include "conclave/console/reading/permissions.h"
 #include "conclave/console/reading/store_state.h"
 #include "conclave/inspect/grants.h"
 #include "conclave/registry/following/missing_report.h"
@@ -22,8 +22,8 @@ using inspect::read_cluster;
 using inspect::user_name_of;
 
 // Returns the permissions of the client's user, limited to `scope`.
-Result<Rights> read_permissions(Client& client, const Scope& scope,
-                                const std::stop_token& stop = {});
+Result<Permissions> read_permissions(Client& client, const Scope& scope,
+                                     const std::stop_token& stop = {});
 
 // Reads the recipes' keys that the user may read, all at one revision. It fetches no values of user
 // data.
@@ -32,7 +32,7 @@ Result<Rights> read_permissions(Client& client, const Scope& scope,
 // listing the leases. A scan of all keys would make etcd before 3.7 load every value, so it is used
 // only if the user may not inspect leases, or if there are fewer keys than leases. A key that is
 // deleted or moved to another lease during the call may be missed.
-Result<KeyCache> read_recipe_keys(Client& client, const Rights& permissions,
+Result<KeyCache> read_recipe_keys(Client& client, const Permissions& permissions,
                                   const std::stop_token& stop = {});
 // Reads the items in `ranges` of the uncached recipes (Recipe::is_polled), in a few requests each.
 Result<PolledItems> read_polled_items(Client& client, const KeyRanges& ranges,

@@ -243,7 +243,7 @@ Json list_page(const Model& model, const PageQuery& query) {
   }
   std::ranges::stable_partition(chosen,
                                 [&](const auto* one) { return with_problem.contains(one->first); });
-  const auto may_change = std::bind_front(&Rights::may_change, &model.rights);
+  const auto may_change = std::bind_front(&Permissions::may_change, &model.permissions);
   const std::size_t rows = query.name.empty() ? kRowsInList : query.limit;
   Json out = {{"all", items.size()}, {"total", chosen.size()}, {"findings", std::move(unreadable)}};
   if (section == Section::services) out["absent"] = absent_instances(model, query);
@@ -276,7 +276,7 @@ Json listed_silence_json(const Model& model, const Silences::value_type& listed)
           {"until_ms", silence.until_ms},
           {"key", page_text(id.key())},
           {"seen", seen_json({silence.revision})},
-          {"may", model.shows_item(id) && model.rights.may_change(id.key())}};
+          {"may", model.shows_item(id) && model.permissions.may_change(id.key())}};
 }
 
 Json overview_page(const Model& model, const PageQuery& query) {
@@ -301,7 +301,7 @@ Json overview_page(const Model& model, const PageQuery& query) {
     }
     // If no member tells its status, the revision follows only the keys that the user may read.
     const bool has_status = sample.size_bytes > 0;
-    before = has_status || model.rights.reads_everything() ? &sample : nullptr;
+    before = has_status || model.permissions.reads_everything() ? &sample : nullptr;
     return Json::array({sample.time_ms, before == nullptr ? Json() : std::move(writes),
                         has_status ? Json(sample.size_bytes) : Json(), sample.holders,
                         sample.instances});
@@ -324,7 +324,8 @@ Json frame_state_json(const Model& model) {
     problems.at(static_cast<std::size_t>(finding.section)) += finding.is_problem ? 1 : 0;
   }
   const std::optional<Error>& error = model.error();
-  const bool sees_all = model.rights.reads_everything() && model.rights.browsable == all_keys();
+  const bool sees_all =
+      model.permissions.reads_everything() && model.permissions.browsable == all_keys();
   Json out = {{"loaded", model.is_loaded},
               {"limited", model.is_loaded && !sees_all},
               {"trouble", error ? label_text(error->message) : ""},
@@ -351,7 +352,7 @@ Json seen_json(const std::vector<std::int64_t>& seen) {
 
 bool may_do(const Model& model, const Action& action) {
   return std::ranges::all_of(prefixes_of(action), [&model](const std::string& prefix) {
-    return model.rights.may_change(prefix);
+    return model.permissions.may_change(prefix);
   });
 }
 

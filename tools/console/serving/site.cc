@@ -141,8 +141,8 @@ Result<void> check_browsable(Viewer& viewer, const std::string& key, const std::
   viewer.informer.wait_for_first_read(stop);
   return viewer.informer.with_model([&key](const Model& model) -> Result<void> {
     if (!model.is_loaded) return Error{Errc::unavailable, "it has not been read yet"};
-    return covers(model.rights.browsable, KeyRange::of_request(key, "")) ? Result<void>()
-                                                                         : not_shown();
+    return covers(model.permissions.browsable, KeyRange::of_request(key, "")) ? Result<void>()
+                                                                              : not_shown();
   });
 }
 
@@ -253,7 +253,7 @@ void add_recipe_metrics(MetricsText& text, const Model& model) {
   const bool is_current = model.is_loaded && !model.error();
   text.gauge("conclave_console_reaches_store", "0 while the metrics of the recipes are missing.",
              is_current ? 1 : 0);
-  const bool reads_all = model.rights.reads == model.rights.scope;
+  const bool reads_all = model.permissions.reads == model.permissions.scope;
   text.begin("conclave_console_reads_all_keys", "gauge",
              "0 if this user may not read all keys, so that problems can go unnoticed.");
   if (is_current) text.add({}, reads_all ? 1 : 0);

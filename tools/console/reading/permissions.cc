@@ -1,4 +1,4 @@
-#include "conclave/console/reading/rights.h"
+#include "conclave/console/reading/permissions.h"
 
 #include <utility>
 
@@ -64,7 +64,7 @@ std::string Visibility::why_incomplete(const std::string& root) const {
   return root.empty() ? "this user may not read all keys" : why_hidden(root);
 }
 
-bool Rights::may_change(const std::string& prefix) const {
+bool Permissions::may_change(const std::string& prefix) const {
   const KeyRange wanted = KeyRange::of_prefix(prefix);
   return covers(reads, wanted) && covers(writes, wanted);
 }

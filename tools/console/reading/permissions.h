@@ -46,7 +46,7 @@ struct Visibility {
 };
 
 // A user's permissions within the Scope. They only shape the pages, as the store enforces access.
-struct Rights {
+struct Permissions {
   KeyRanges reads{};
   KeyRanges writes{};
   // The keys whose names and values the console may show, if the store lets it read them.
@@ -57,7 +57,7 @@ struct Rights {
   // Returns true if the user may read and write all keys with this prefix.
   bool may_change(const std::string& prefix) const;
 
-  friend bool operator==(const Rights&, const Rights&) = default;
+  friend bool operator==(const Permissions&, const Permissions&) = default;
 };
 
 }  // namespace conclave::console
