@@ -72,7 +72,8 @@ inline constexpr auto kRolloutSetFlags = [] {
 }();
 
 // Returns the plan settings that the flags of `rollout start` or `rollout set` give. It reads the
-// file of --hosts into `listed`. Errors: invalid_argument, naming the flag. The plan as a whole is validated later, by RolloutPlan::check().
+// file of --hosts into `listed`. Errors: invalid_argument, naming the flag. The plan as a whole is
+// validated later, by RolloutPlan::check().
 Result<rollout::PlanChange> plan_flags(const Arguments& arguments, HostsFile& listed);
 
 }  // namespace conclave::cli

@@ -237,7 +237,7 @@ constexpr std::string_view kRolloutStartDetails =
     "also be an Ansible inventory without groups, or a CSV file whose header has the columns host "
     "and zone. If you give zones, and the "
     "file has an IP address or only one host, it must begin with the header host,zone. A # begins "
-    "a comment. A zone in the file replaces the host's own --zone.\n"
+    "a comment or a title. A zone in the file replaces the host's own --zone.\n"
     "\n"
     "In --window, DAYS are the days on which the window opens, such as Mon-Thu, Sat,Sun, "
     "second Tue, last Fri or daily. ZONE is a time zone such as Europe/Berlin, or local for "

@@ -1,6 +1,4 @@
 #include <chrono>
-#include <memory>
-#include <span>
 #include <string>
 #include <string_view>
 

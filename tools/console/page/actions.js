@@ -135,7 +135,7 @@ function ask(question) {
   preview();
 }
 
-/** @param {boolean} may  by the user's rights @param {Question} question */
+/** @param {boolean} may  by the user's permissions @param {Question} question */
 export function actionButton(may, question) {
   if (!state.frame || state.frame.refusal) return null;
   const hindrance = !may ? "Your user has no permission to do this"

@@ -2,7 +2,6 @@
 
 #include <array>
 #include <map>
-#include <tuple>
 
 #include "conclave/registry/host_match.h"
 

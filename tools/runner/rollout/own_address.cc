@@ -8,7 +8,6 @@
 #include <map>
 #include <memory>
 #include <sstream>
-#include <string_view>
 
 #include <arpa/inet.h>
 #include <net/if.h>
