@@ -135,26 +135,6 @@ class OtherPlans(Candidates):
         self.order("set", "--hosts", self.folder / "hosts")
         self.assertEqual(self.attention(), [])
 
-    def test_an_instance_that_no_host_upgrades_is_named(self) -> None:
-        def serve(**versions: str) -> None:
-            for name, version in versions.items():
-                self.do("put", f"+svc/web/{name}/instance", f"address={name}:80\nstatus=up\nversion={version}")
-
-        serve(a="v1", b="v1", c="v1", d="")
-        self.do("rollout", "start", "wholly-old", "--version", "v1", "--fleet", 1)
-        self.run_in("wholly-old", "a")
-        self.order("start", "--version", "v2", "--fleet", 2)
-        for host in "ab":
-            self.assertEqual(self.attention(), [])
-            self.ends(self.host(host))
-            serve(**{host: "v2"})
-        self.assertIn("also serves v1: c has not got v2 from the rollout up", self.output("status"))
-        self.order("pause")
-        self.assertNotIn("also serves", self.output("status"))
-        self.order("resume")
-        serve(c="v2")
-        self.assertEqual(self.attention(), [])
-
     def test_one_command_retires_a_host_from_the_plans_that_know_it(self) -> None:
         self.do("put", "+svc/web/a/instance", "address=127.0.0.2:80\nstatus=up")
         (self.folder / "hosts").write_text("h2\nh3\n")

@@ -139,27 +139,6 @@ std::vector<summary::Finding> findings_of_age(const ClusterState& cluster) {
   return found.findings;
 }
 
-// Names an instance that serves another version although its rollout has no host left to upgrade.
-// A service belongs to the latest rollout whose version one of its instances has.
-std::string other_version_text(const ServiceView& service, const Items& rollouts) {
-  const auto version_of = [](const InstancePointer& one) { return one->instance.version; };
-  const RolloutState* last = nullptr;
-  for (const auto& [name, item] : rollouts) {
-    const RolloutState& one = item.as<RolloutRecord>().state;
-    if (one.plan.is_standing() || (last != nullptr && one.started_ms < last->started_ms)) continue;
-    if (std::ranges::contains(service.instances(), one.plan.version, version_of)) last = &one;
-  }
-  if (last == nullptr || last->outcome >= RolloutState::Outcome::stopped || last->paused) return "";
-  const std::int64_t due = last->plan.fleet - last->done - last->skipped - last->failed;
-  if (due > 0 || last->running + last->waiting > 0) return "";
-  for (const InstancePointer& one : service.available()) {
-    if (version_of(one).empty() || version_of(one) == last->plan.version) continue;
-    return formatted("also serves {}: {} has not got {} from the rollout {}", version_of(one),
-                     one->instance.id, last->plan.version, last->name);
-  }
-  return "";
-}
-
 }  // namespace
 
 std::vector<Finding> findings_of(const StoreState& state) {
@@ -187,10 +166,6 @@ std::vector<Finding> findings_of(const StoreState& state) {
           add(each.section, name, finding);
       }
     }
-  }
-  for (const auto& [name, item] : state[Section::services]) {
-    std::string text = other_version_text(*item.as<ServiceRecord>().view, state[Section::rollouts]);
-    if (!text.empty()) add(Section::services, name, {false, "other_version", std::move(text)});
   }
   for (const auto& [name, text] : state.bridges.stuck) {
     // The report names the host and the file before its colon, and the changing cause after it.
