@@ -4,7 +4,7 @@ conclave_room(runner
           guardian/output_pipes.cc guardian/terminal.cc
           health/check_options.cc health/grpc_probe.cc health/hook_report.cc health/monitor.cc
           health/address_check.cc health/http_probe.cc health/probe.cc health/probe_connection.cc health/shell_line.cc
-          hooks/candidacy.cc hooks/demotion_socket.cc hooks/guarded_hooks.cc
+          hooks/candidacy.cc hooks/guarded_hooks.cc
           hooks/hook_file.cc hooks/hook_folders.cc hooks/note_keeper.cc
           hooks/hook_machine.cc hooks/service_health.cc permit/checkpoint.cc
           permit/pin_keeper.cc permit/pinned_host.cc permit/pinned_run.cc permit/semaphore_host.cc

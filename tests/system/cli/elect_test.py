@@ -200,6 +200,7 @@ class OnConclaved(Candidates):
         self.assertIn("--fall needs", refusal(folder, "--fall", "1"))
         self.touch(f"{folder}/on-demote.sh")
         self.assertIn("rename it to on-demote", refusal(folder))
+        self.assertIn("--fall needs", refusal(folder, "--on-demote", f"sh {folder}/on-demote.sh", "--fall", "1"))
         self.touch(f"{folder}/on-demote")
         self.assertIn("on-demote is not an executable", refusal(folder))
         self.remove(f"{folder}/on-demote")

@@ -77,6 +77,7 @@ Result<std::shared_ptr<void>> serve_role_checks(const Url& url, const election::
   auto server = Server::bind({.url = url, .limits = {.connections_max = 256}});
   if (!server) return server.error();
   const Result<void> started = (*server)->start([ask](const Request& request, const Reply& reply) {
+    reply.on_half_close([] {});  // a client such as netcat still reads the response
     ask([=](const election::Serving& serving) { reply.send(role_response(request, serving)); });
   });
   if (!started) return started.error();

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
@@ -63,11 +64,16 @@ struct Hooks {
 
 // A flag such as --on-leader overrides the files of the same name in the --hooks folders.
 Result<Hooks> hooks_of(const Arguments& arguments) {
-  auto folders = runner::HookFolders::read(arguments.get(kHooksFlag));
+  constexpr std::array kFlags{kOnDemoteFlag,       kOnLeaderFlag,  kOnFollowerFlag,  kOnDetachFlag,
+                              kBeforeHandOverFlag, kSetCopiesFlag, kPriorityFromFlag};
+  auto folders = runner::HookFolders::read(arguments.get(kHooksFlag), [&](std::string_view hook) {
+    const auto* flag = std::ranges::find(kFlags, hook, &TextFlag::name);
+    return flag != kFlags.end() ? arguments.has(*flag)
+                                : hook == "check" && arguments.has(kCheckFlag);
+  });
   if (!folders) return folders.error();
   Hooks hooks{.folders = *std::move(folders)};
-  for (const TextFlag flag : {kOnDemoteFlag, kOnLeaderFlag, kOnFollowerFlag, kOnDetachFlag,
-                              kBeforeHandOverFlag, kSetCopiesFlag, kPriorityFromFlag}) {
+  for (const TextFlag flag : kFlags) {
     const std::string name(flag.name);
     for (runner::HookFolder& folder : hooks.folders.folders) {
       if (arguments.has(flag)) folder.files.erase(name);

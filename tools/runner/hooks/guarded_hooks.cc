@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <chrono>
 #include <csignal>
+#include <map>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -22,11 +23,11 @@
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
 #include "conclave/base/text/split.h"
+#include "conclave/failover/host/running_mark.h"
 #include "conclave/runner/guardian/connection.h"
 #include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/guardian/process_tree.h"
-#include "conclave/runner/hooks/demotion_socket.h"
 
 namespace conclave::runner {
 namespace {
@@ -81,6 +82,22 @@ std::string hook_failure(HookJob job, const CommandEnd& end,
   return status == 0 ? "" : formatted("exited with status {}", status);
 }
 
+// A guardian whose candidate has died waits on this local socket for the restarted candidate.
+template <class Call>
+UniqueFd demotion_socket(const std::string& identity, Call call) {
+  return election::local_socket("demotion-" + std::to_string(::geteuid()), identity, call);
+}
+
+UniqueFd if_of_this_user(UniqueFd socket) {
+  ucred peer{};
+  socklen_t size = sizeof(peer);
+  if (::getsockopt(socket.get(), SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0 ||
+      peer.uid != ::geteuid()) {
+    socket.reset();
+  }
+  return socket;
+}
+
 // Each hook and each run of the command gets a guardian of its own, which can end its processes.
 // A daemon that a hook has started outlives the hook.
 class HookGuardian {
@@ -123,7 +140,8 @@ class HookGuardian {
     const std::string& bytes = *packet;
     if (bytes.empty()) {
       connection_.reset();
-      if (machine_.is_demotion_due()) listener_ = listen_for_next_process(setting_.identity);
+      if (machine_.is_demotion_due()) listener_ = demotion_socket(setting_.identity, ::bind);
+      if (::listen(listener_.get(), 4) != 0) listener_.reset();
       if (command_) command_->orphan();
       machine_.abandon(BootClock::now());
       return true;
@@ -150,13 +168,14 @@ class HookGuardian {
       if (command_) command_->extend(valid_until_);
       return machine_.extend(BootClock::now(), valid_until_);
     }
-    if (order.kind == Kind::follow) of_leader_ = body.environment;
-    if (order.kind == Kind::detach || order.kind == Kind::prepare) of_errand_ = body.environment;
-    if (order.kind == Kind::set_copies) of_copies_ = body.environment;
+    if (order.kind == Kind::follow) environments_[HookJob::follow] = body.environment;
+    if (order.kind == Kind::detach) environments_[HookJob::detach] = body.environment;
+    if (order.kind == Kind::prepare) environments_[HookJob::prepare] = body.environment;
+    if (order.kind == Kind::set_copies) environments_[HookJob::set_copies] = body.environment;
     // Keep the first guard order's environment, as an order that extends it may lack the key.
     if (order.kind == Kind::lead || order.kind == Kind::clean_up ||
         (order.kind == Kind::guard && !machine_.is_demotion_due())) {
-      of_term_ = body.environment;
+      environments_[HookJob::promote] = environments_[HookJob::demote] = body.environment;
     }
     if (order.kind == Kind::lead) {
       valid_until_ = body.valid_until;
@@ -206,11 +225,7 @@ class HookGuardian {
         {"/bin/sh", "-c", line}, {.leave_running = true, .outlasts_readers = true}, command_line_);
     reports.stop_passing_on();
     if (!hook) return on_hook_end({});
-    GuardedHooks::Environment environment = job == HookJob::follow       ? of_leader_
-                                            : job == HookJob::set_copies ? of_copies_
-                                            : job == HookJob::detach || job == HookJob::prepare
-                                                ? of_errand_
-                                                : of_term_;
+    GuardedHooks::Environment environment = environments_[job];
     if (job == HookJob::demote) {
       environment.emplace_back("CONCLAVE_REASON", reason_word(machine_.stop_reason()));
     }
@@ -224,7 +239,7 @@ class HookGuardian {
     guard.supervisor = supervisor_;
     auto command = GuardedCommand::prepare(setting_.command, guard, command_line_);
     if (!command) return on_command_end({.error_number = EAGAIN});
-    command->start(setting_.rules.ttl, valid_until_, of_term_);
+    command->start(setting_.rules.ttl, valid_until_, environments_[HookJob::promote]);
     command_.emplace(*std::move(command));
   }
 
@@ -285,7 +300,9 @@ class HookGuardian {
     const bool is_signalled = std::exchange(is_signalled_, false);
     if (connection_.valid()) return false;
     got_sigterm_ = got_sigterm_ || is_signalled;
-    if (!next_process_.valid() && listener_.valid()) next_process_ = accept_next_process(listener_);
+    if (!next_process_.valid() && listener_.valid())
+      next_process_ =
+          if_of_this_user(UniqueFd(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC)));
     char byte = 0;
     if (next_process_.valid() && ::recv(next_process_.get(), &byte, 1, MSG_DONTWAIT) == 0)
       next_process_.reset();
@@ -319,10 +336,7 @@ class HookGuardian {
   bool is_signalled_ = false;  // SIGTERM has arrived since the last wait
   char serial_ = 0;
 
-  GuardedHooks::Environment of_term_;
-  GuardedHooks::Environment of_leader_;
-  GuardedHooks::Environment of_errand_;  // for the latest order to detach or to prepare
-  GuardedHooks::Environment of_copies_;  // for the latest order to set the copies
+  std::map<HookJob, GuardedHooks::Environment> environments_;  // from the latest order for each
   Instant valid_until_{};
   std::optional<GuardedCommand> hook_;
   HookJob job_ = HookJob::promote;     // the job that `hook_` runs
@@ -416,6 +430,14 @@ std::optional<std::variant<GuardedHooks::Message, GuardedHooks::HookEnd>> Guarde
   if (is_about_detaching(report) && !answers(detach_serial_)) return next();
   if (is_about_copies(report) && !answers(copies_serial_)) return next();
   return Message{report, decode_command_end(packet->substr(2)).value_or(CommandEnd{})};
+}
+
+bool take_over_demotion(const std::string& identity, int cancel_fd) {
+  const UniqueFd guardian = if_of_this_user(demotion_socket(identity, ::connect));
+  if (!guardian.valid()) return false;
+  pollfd sources[2] = {{guardian.get(), POLLIN, 0}, {cancel_fd, POLLIN, 0}};
+  while (::poll(sources, 2, -1) < 0 && errno == EINTR) continue;
+  return sources[0].revents != 0;
 }
 
 }  // namespace conclave::runner

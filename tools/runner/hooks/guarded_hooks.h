@@ -30,7 +30,7 @@ struct HookSetting {
   std::vector<std::string> command{};  // the leader's COMMAND, run after promotion; may be empty
   GuardOptions guard{};                // how the guardian supervises `command`
   HookRules rules{};
-  // Identifies the candidate on this host across restarts; see demotion_socket.h.
+  // Identifies the candidate on this host across restarts; see take_over_demotion().
   std::string identity{};
 };
 
@@ -82,5 +82,11 @@ class GuardedHooks {
   // The serial number of the latest set_copies order in this term, if any.
   std::optional<std::uint8_t> copies_serial_;
 };
+
+// The guardian of an earlier process with this identity and user may still be retrying a demotion,
+// which could hit the caller's term. This function waits for the current attempt, and takes the
+// demotion over. If it returns true, the guardian has exited, and the caller must demote. If
+// `cancel_fd` becomes readable first, the guardian keeps the demotion.
+bool take_over_demotion(const std::string& identity, int cancel_fd);
 
 }  // namespace conclave::runner

@@ -28,7 +28,8 @@ Error wrong_folder(const std::string& why) {
   return {Errc::invalid_argument, "--hooks: " + printable(why)};
 }
 
-Result<HookFolder> read_folder(const std::string& given, std::vector<std::string>& warnings) {
+Result<HookFolder> read_folder(const std::string& given, const HookFolders::HasFlag& has_flag,
+                               std::vector<std::string>& warnings) {
   std::error_code error;
   const fs::path root = fs::absolute(given, error);
   if (!fs::is_directory(root, error)) {
@@ -41,7 +42,7 @@ Result<HookFolder> read_folder(const std::string& given, std::vector<std::string
     const std::string file = root / name;
     if (fs::symlink_status(file, error).type() == fs::file_type::not_found) {
       // Refuse a name such as on-leader.sh, because the user would believe that the script runs.
-      if (!is_basic || !fs::exists(file + ".sh", error)) continue;
+      if (!is_basic || has_flag(name) || !fs::exists(file + ".sh", error)) continue;
       return wrong_folder(
           std::string(file).append(".sh would not run; rename it to ").append(name));
     }
@@ -82,14 +83,15 @@ bool is_put_aside(const std::string& file) {
 }
 
 // Refuses a misspelt hook. It would silently never run, which could leave a service promoted.
-Result<void> refuse_misspelt(const HookFolder& folder, std::vector<std::string>& warnings) {
+Result<void> refuse_misspelt(const HookFolder& folder, const HookFolders::HasFlag& has_flag,
+                             std::vector<std::string>& warnings) {
   std::error_code error;
   for (fs::directory_iterator each(folder.given, error), end; !error && each != end;
        each.increment(error)) {
     const std::string path = each->path();
     const std::string file = each->path().filename();
     const std::string_view meant = hook_meant_by(file);
-    if (meant == file || folder.has(meant) || is_put_aside(file)) continue;
+    if (meant == file || folder.has(meant) || has_flag(meant) || is_put_aside(file)) continue;
     // "check" and "monitor" are common words, as in check.conf or a folder named checks.
     const bool is_data = (meant == "check" || meant == "monitor") && !is_executable_file(path);
     if (!meant.empty() && !is_data) {
@@ -143,10 +145,11 @@ std::string HookFolder::line(std::string_view hook) const {
   return file == files.end() ? "" : "exec " + shell_word(file->second);
 }
 
-Result<HookFolders> HookFolders::read(const std::vector<std::string>& paths) {
+Result<HookFolders> HookFolders::read(const std::vector<std::string>& paths,
+                                      const HasFlag& has_flag) {
   HookFolders all;
   for (const std::string& path : paths) {
-    Result<HookFolder> folder = read_folder(path, all.warnings);
+    Result<HookFolder> folder = read_folder(path, has_flag, all.warnings);
     if (!folder) return folder.error();
     for (auto earlier = all.folders.begin(); earlier != all.folders.end();) {
       const std::string why = why_replaced(*earlier, *folder);
@@ -166,7 +169,8 @@ Result<HookFolders> HookFolders::read(const std::vector<std::string>& paths) {
     all.folders.push_back(*std::move(folder));
   }
   for (const HookFolder& folder : all.folders) {
-    if (const auto spelt = refuse_misspelt(folder, all.warnings); !spelt) return spelt.error();
+    if (const auto spelt = refuse_misspelt(folder, has_flag, all.warnings); !spelt)
+      return spelt.error();
     for (const auto& [hook, file] : folder.files) {
       const std::string doubt = why_may_misbehave(file);
       if (doubt.empty()) continue;

@@ -23,13 +23,16 @@ struct HookFolder {
 };
 
 struct HookFolders {
+  // Whether a flag supplies the hook. It may then run a file with a name such as on-demote.sh.
+  using HasFlag = std::function<bool(std::string_view hook)>;
+
   std::vector<HookFolder> folders{};
   std::vector<std::string> warnings{};  // messages about suspicious files and replaced folders
 
   // Reads the folders of --hooks. Fails with invalid_argument if a folder is missing or empty, or
   // if a hook is misspelt or not executable. It also fails if a later folder replaces an earlier
   // folder, but lacks the earlier folder's priority-from, on-leader or on-demote.
-  static Result<HookFolders> read(const std::vector<std::string>& paths);
+  static Result<HookFolders> read(const std::vector<std::string>& paths, const HasFlag& has_flag);
 
   // Returns a shell command that runs `hook` of all folders in the right order, or "" if none has
   // it. Use it only for hooks that change the role, and for before-hand-over and set-copies.

@@ -17,13 +17,11 @@
 #include "conclave/base/os/stop.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/format.h"
-#include "conclave/base/text/key_namespace.h"
 #include "conclave/failover/candidate/candidate_core.h"
 #include "conclave/failover/host/running_mark.h"
 #include "conclave/failover/rules/eligibility.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/hooks/candidacy.h"
-#include "conclave/runner/hooks/demotion_socket.h"
 #include "conclave/runner/policies/election_checks.h"
 #include "conclave/runner/policies/election_setup.h"
 #include "conclave/runner/policies/lock.h"
@@ -156,92 +154,8 @@ class ElectionPolicy {
   Result<std::shared_ptr<void>> http_ = std::shared_ptr<void>();
 };
 
-// Makes a candidate without a hook guardian wait like `conclave lock`, and show its place in the
-// queue. The candidate's state machine retries after every store failure, so this class asks a
-// WaitMachine when the process should give up instead.
-class ElectionWait {
- public:
-  ElectionWait(Supervisor& supervisor, std::string name, const std::string& what)
-      : supervisor_(supervisor),
-        name_(std::move(name)),
-        machine_(what, supervisor.options().ttl, BootClock::now(), supervisor.options().timeout),
-        queue_options_(supervisor.wait_options(machine_, {}).queue_options(name_)) {}
-
-  // Call this when another candidate is ahead of our queue key, `key`.
-  void on_waiting(const std::string& key) {
-    on_store_answers();
-    key_ = key;
-    show_place_at_ = {};
-  }
-  void on_elected() {
-    on_store_answers();
-    key_.clear();
-    was_elected_ = true;
-  }
-
-  // Returns false if the wait should end.
-  bool on_trouble(const Error& error) {
-    const bool is_unreachable = error.code == Errc::unavailable;
-    const bool is_refused_login =
-        error.reason == ErrorReason::login_refused || error.reason == ErrorReason::login_required;
-    // After other errors the candidate stays in the queue, and only lacks its status key.
-    const bool is_out_of_queue = is_unreachable || is_refused_login ||
-                                 error.code == Errc::session_lost || machine::is_store_full(error);
-    if (!is_out_of_queue || was_elected_) return true;
-    key_.clear();
-    const WaitMachine::Step step = is_unreachable ? machine_.on_no_session(BootClock::now(), error)
-                                                  : machine_.on_no_turn(BootClock::now(), error);
-    supervisor_.tell(step.notice);
-    fault_ = step.error;
-    return step.pause.has_value();
-  }
-
-  // Call it often. It may block for a read from the store. Returns false if the wait should end.
-  bool check_place() {
-    const bool may_be_nested = !supervisor_.options().timeout && has_outer_holds();
-    if (!(queue_options_.on_wait || may_be_nested) || key_.empty()) return true;
-    if (BootClock::now() < show_place_at_) return true;
-    const auto read =
-        session::read_place(supervisor_.client(), name_, key_, place_.status.position);
-    place_ = read ? *read : session::QueuePlace{};
-    const std::optional<Contender>& leader = place_.status.holder;
-    if (may_be_nested && leader && is_outer_hold(leader->key)) {
-      is_nested_ = true;
-      key_.clear();
-      return false;
-    }
-    if (queue_options_.on_wait && place_.status.position > 1) queue_options_.on_wait(place_.status);
-    show_place_at_ = BootClock::now() + std::max<Duration>(queue_options_.status_interval,
-                                                           session::status_lifetime(place_.keys));
-    return true;
-  }
-
-  // Returns why the wait has failed. `error` is the final error of the candidate's state machine.
-  Error cause_of(const Error& error) const {
-    if (is_nested_) return outer_hold_error("the leadership " + name_text(name_));
-    return fault_ && machine::is_transient(error.code) ? *fault_ : error;
-  }
-
- private:
-  void on_store_answers() {
-    fault_.reset();
-    supervisor_.tell(machine_.on_session(BootClock::now()).notice);
-  }
-
-  Supervisor& supervisor_;
-  std::string name_;
-  WaitMachine machine_;
-  AcquireOptions queue_options_;
-  std::optional<Error> fault_;  // what keeps the candidate out of the queue
-  std::string key_;             // empty: the candidate is not waiting in the queue
-  session::QueuePlace place_;
-  bool is_nested_ = false;  // this process runs under the leader's COMMAND
-  Instant show_place_at_{};
-  bool was_elected_ = false;
-};
-
-// Without hooks the supervisor holds the leadership as it holds a lock, so that COMMAND has the
-// terminal and gets the signals. Such a candidate leads for one term at most.
+// Without hooks the supervisor waits for the leadership and holds it as it does a lock, so that
+// COMMAND has the terminal and gets the signals. Such a candidate leads for one term at most.
 class SingleTermPolicy final : public ElectionPolicy {
  public:
   using ElectionPolicy::ElectionPolicy;
@@ -258,7 +172,7 @@ class SingleTermPolicy final : public ElectionPolicy {
       }
       for (const auto& call : calls_->take()) call();
       if (finished_) return outcome();
-      if (signal_ == 0 && !wait_.check_place()) core_->post(&CandidateCore::quit);
+      if (signal_ == 0 && !key_.empty() && BootClock::now() >= show_place_at_) check_place();
       supervisor_.sleep(extend_interval_for(options_.ttl), {calls_->fd()});
     }
   }
@@ -274,16 +188,53 @@ class SingleTermPolicy final : public ElectionPolicy {
       if (given.reason == StopReason::out_of_time) out_of_time_.request_stop();
     };
     return {.order = order,
-            .waiting = on_main_thread(&wait_, &ElectionWait::on_waiting),
+            .waiting = on_main_thread(this, &SingleTermPolicy::on_waiting),
             .trouble = on_main_thread(this, &SingleTermPolicy::on_trouble)};
   }
+  // `key` is our key in the queue, or empty if nobody is ahead of it any more.
+  void on_waiting(const std::string& key) {
+    fault_.reset();
+    supervisor_.tell(wait_.on_session(BootClock::now()).notice);
+    key_ = key;
+    show_place_at_ = {};
+  }
+  // The state machine retries after every failure, so `wait_` decides when to give up instead.
   void on_trouble(const Error& error) {
-    if (!wait_.on_trouble(error)) core_->post(&CandidateCore::quit);
+    const bool is_unreachable = error.code == Errc::unavailable;
+    const bool is_refused_login =
+        error.reason == ErrorReason::login_refused || error.reason == ErrorReason::login_required;
+    // After other errors the candidate stays in the queue, and only lacks its status key.
+    const bool is_out_of_queue = is_unreachable || is_refused_login ||
+                                 error.code == Errc::session_lost || machine::is_store_full(error);
+    if (!is_out_of_queue || term_outcome_) return;
+    key_.clear();
+    const WaitMachine::Step step = is_unreachable ? wait_.on_no_session(BootClock::now(), error)
+                                                  : wait_.on_no_turn(BootClock::now(), error);
+    supervisor_.tell(step.notice);
+    fault_ = step.error;
+    if (!step.pause) core_->post(&CandidateCore::quit);
   }
   void on_elected(const Order& order, const std::shared_ptr<session::Claim>& turn) {
-    wait_.on_elected();
+    on_waiting({});
     if (signal_ == 0) term_outcome_ = hold_term(order, turn);
     core_->post(&CandidateCore::resign);
+  }
+
+  // Shows our place in the queue. It may block for a read from the store.
+  void check_place() {
+    const bool may_be_nested = !options_.timeout && has_outer_holds();
+    if (!queue_options_.on_wait && !may_be_nested) return;
+    place_ = session::read_place(supervisor_.client(), name_, key_, place_.status.position)
+                 .value_or(session::QueuePlace{});
+    const std::optional<Contender>& leader = place_.status.holder;
+    if (may_be_nested && leader && is_outer_hold(leader->key)) {
+      is_nested_ = true;
+      key_.clear();
+      return core_->post(&CandidateCore::quit);
+    }
+    if (queue_options_.on_wait && place_.status.position > 1) queue_options_.on_wait(place_.status);
+    show_place_at_ = BootClock::now() + std::max<Duration>(queue_options_.status_interval,
+                                                           session::status_lifetime(place_.keys));
   }
 
   // Blocks until the term is over.
@@ -321,11 +272,19 @@ class SingleTermPolicy final : public ElectionPolicy {
   Result<Outcome> outcome() const {
     if (term_outcome_) return is_cut_off_ ? *term_outcome_ : after_release(*term_outcome_);
     if (signal_ != 0) return Outcome{.signal = signal_};
-    return wait_failed(wait_.cause_of(error_of_wait()));
+    if (is_nested_) return wait_failed(outer_hold_error(what_));
+    const Error error = error_of_wait();
+    return wait_failed(machine::is_transient(error.code) ? fault_.value_or(error) : error);
   }
 
-  ElectionWait wait_{supervisor_, name_, what_};
-  int signal_ = 0;  // the first signal that has asked this process to exit
+  WaitMachine wait_{what_, options_.ttl, BootClock::now(), options_.timeout};
+  AcquireOptions queue_options_ = supervisor_.wait_options(wait_, {}).queue_options(name_);
+  std::optional<Error> fault_;  // what keeps the candidate out of the queue
+  std::string key_;             // empty: the candidate is not waiting in the queue
+  session::QueuePlace place_;
+  Instant show_place_at_{};
+  bool is_nested_ = false;  // this process runs under the leader's COMMAND
+  int signal_ = 0;          // the first signal that has asked this process to exit
   // The client's thread requests these stops, because hold_term() blocks the main thread.
   std::stop_source lost_;
   std::stop_source asked_back_;
