@@ -3,9 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <optional>
-#include <ranges>
 #include <utility>
-#include <variant>
 
 #include "conclave/base/text/format.h"
 #include "conclave/registry/entries.h"
@@ -67,28 +65,27 @@ Result<std::optional<std::set<std::string>>> read_machines(Store& store) {
 
 std::vector<Drain> drains_of(const KeptServices::Service& service) {
   std::vector<Drain> drains;
-  for (const KeyValue& kv : std::get<GetResult>(service.keys.results.at(0)).kvs) {
+  for (const KeyValue& kv : read_at(service.keys, 0).kvs) {
     if (kv.key.ends_with("/override")) std::ranges::move(drains_in(kv), std::back_inserter(drains));
   }
   return drains;
 }
 
-// The keys are sorted, so an instance's override key comes directly after the instance's own key.
 RolloutShortage shortage_of(const KeptServices::Service& service, std::uint64_t cluster_id) {
   RolloutShortage shortage{.service = service.term.service,
                            .unregistered = service.term.instances + 1};
-  const std::vector<KeyValue>& kvs = std::get<GetResult>(service.keys.results.at(0)).kvs;
-  for (auto kv = kvs.begin(); kv != kvs.end(); ++kv) {
-    const std::optional<registry::EntryName> name = registry::parse_key(kv->key);
+  const GetResult& read = read_at(service.keys, 0);
+  std::vector<const KeyValue*> keys;
+  for (const KeyValue& kv : read.kvs) {
+    keys.push_back(&kv);
+    const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
     if (!name || name->kind != registry::EntryName::Kind::instance) continue;
-    const Result<Instance> instance = registry::decode_instance(*name, *kv);
+    const Result<Instance> instance = registry::decode_instance(*name, kv);
     if (!instance) continue;
     --shortage.unregistered;
     std::optional<InstanceOverride> decided;
-    if (const auto next = kv + 1;
-        next != kvs.end() && next->key == registry::override_key(name->service, name->id)) {
-      if (auto read = registry::decode_override(*next)) decided = *std::move(read);
-    }
+    const std::string key = registry::override_key(name->service, name->id);
+    if (const auto decoded = registry::decode_override(key_in(read, key))) decided = *decoded;
     if (registry::gets_requests(*instance, decided)) continue;
     shortage.causes.push_back(
         formatted("{}/{} {}", name->service, name->id, why_no_requests(*instance, decided)));
@@ -97,8 +94,6 @@ RolloutShortage shortage_of(const KeptServices::Service& service, std::uint64_t 
   // count above can be too low, because upgrading one machine can take several instances down.
   shortage.unregistered =
       std::max<std::int64_t>(shortage.unregistered, shortage.causes.empty() ? 1 : 0);
-  const std::vector<const KeyValue*> keys(
-      std::from_range, kvs | std::views::transform([](const KeyValue& kv) { return &kv; }));
   for (const registry::LostInstance& lost : registry::Census(keys, cluster_id).lost())
     shortage.causes.push_back(formatted("{}/{} is gone", shortage.service, lost.instance.id));
   return shortage;

@@ -579,6 +579,24 @@ TEST_F(RolloutTest, OnlyListedHostsAreCounted) {
   EXPECT_EQ(rollout.status().value().outcome, RolloutState::Outcome::succeeded);
 }
 
+// These names are stored and printed, so an enumerator must not be renamed unnoticed.
+TEST(RolloutNames, AreThoseOfEarlierReleases) {
+  const auto names_up_to = []<class Enum>(Enum last) {
+    std::string all;
+    for (int i = 0; i <= std::to_underlying(last); ++i)
+      all.append(name_of(static_cast<Enum>(i))).append(" ");
+    return all;
+  };
+  EXPECT_EQ(names_up_to(RolloutState::Outcome::aborted),
+            "under_way succeeded some_failed stopped aborted ");
+  EXPECT_EQ(names_up_to(RolloutHost::State::done),
+            "running overdue failed waiting due skipped done ");
+  EXPECT_EQ(names_up_to(Reason::group_short),
+            "no_plan not_standing other_machine done skipped failed aborted stopped paused held "
+            "window_closed canaries_first wave_at_work soaking waves_over full zone_full queued "
+            "rechecking keep_up not_listed no_drain_host group_busy group_short ");
+}
+
 TEST_F(RolloutTest, AShortageNamesItsCausesAndWhoMayStartAllTheSame) {
   for (const char* host : {"a", "b", "c"}) announce(host, host);
   announce("d", "d", "down");
