@@ -73,18 +73,6 @@ int follow_rollout(const Rollout& rollout, const runner::PollOptions& options, b
   return ended->value_or(static_cast<int>(ExitStatus::timed_out));
 }
 
-// On a terminal, clears the screen first, and truncates the text to the terminal's height.
-std::string as_screen(std::string text) {
-  const std::optional<std::size_t> rows = terminal_rows();
-  if (!rows) return text;
-  std::size_t end = 0;
-  for (std::size_t line = 2; line < *rows && end < text.size(); ++line) {
-    end = text.find('\n', end) + 1;
-  }
-  if (end != 0 && end < text.size()) text.replace(end, std::string::npos, "  …\n");
-  return "\x1b[H\x1b[J" + text;
-}
-
 int list_rollouts(Client& client, bool json) {
   Result<std::vector<std::string>> names = Rollout::names(client);
   if (!names && names.error().reason == ErrorReason::missing_right) {

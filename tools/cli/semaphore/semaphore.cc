@@ -1,4 +1,3 @@
-#include <algorithm>
 #include <cstdio>
 #include <optional>
 #include <string>
@@ -18,18 +17,6 @@
 namespace conclave::cli {
 namespace {
 
-// Truncates the text to the terminal's height.
-std::string cut_to_terminal(const std::string& text) {
-  const std::size_t rows = terminal_rows().value_or(0);
-  if (rows < 3) return text;
-  const auto lines = std::ranges::count(text, '\n');
-  const auto most = static_cast<std::ptrdiff_t>(rows) - 1;  // one line for the cursor
-  if (lines <= most) return text;
-  std::size_t end = 0;
-  for (std::ptrdiff_t line = 0; line < most - 1; ++line) end = text.find('\n', end) + 1;
-  return formatted("{}  … and {} more lines\n", text.substr(0, end), lines - most + 1);
-}
-
 // The state without the revision and the ages, which change even if nothing else does.
 SemaphoreState without_times(SemaphoreState state) {
   state.revision = 0;
@@ -44,7 +31,7 @@ int watch_semaphore(Store& store, const std::string& name, bool json) {
   const bool redraws = !json && terminal_rows().has_value();
   std::string shown;
   const auto show = [&](const SemaphoreState& state) {
-    if (redraws) return print("\x1b[H\x1b[J" + cut_to_terminal(semaphore_text(name, state)));
+    if (redraws) return print(as_screen(semaphore_text(name, state)));
     const SemaphoreState still = without_times(state);
     const std::string news = json ? semaphore_json(name, still) : semaphore_line(name, still);
     if (std::exchange(shown, news) == news) return 0;

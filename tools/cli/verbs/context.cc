@@ -1,5 +1,6 @@
 #include "conclave/cli/verbs/context.h"
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cerrno>
@@ -191,6 +192,19 @@ std::optional<std::size_t> terminal_rows() {
   winsize size{};
   if (::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0) return std::nullopt;
   return size.ws_row;
+}
+
+std::string as_screen(std::string text) {
+  const std::optional<std::size_t> rows = terminal_rows();
+  if (!rows) return text;
+  const auto lines = static_cast<std::size_t>(std::ranges::count(text, '\n'));
+  // The last row is for the cursor.
+  if (*rows >= 3 && lines >= *rows) {
+    std::size_t end = 0;
+    for (std::size_t line = 2; line < *rows; ++line) end = text.find('\n', end) + 1;
+    text.replace(end, text.npos, formatted("  … and {} more lines\n", lines - *rows + 2));
+  }
+  return "\x1b[H\x1b[J" + text;
 }
 
 bool output_takes_escapes() {

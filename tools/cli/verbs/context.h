@@ -32,6 +32,8 @@ void say(const std::string& text);
 std::string take_explanation(const std::string& line);
 // Returns the terminal's height, which may be 0, or nullopt if stdout is not a terminal.
 std::optional<std::size_t> terminal_rows();
+// On a terminal, clears the screen before `text`, and truncates it to the terminal's height.
+std::string as_screen(std::string text);
 // Whether standard output is a terminal that understands escape sequences. Call it before any
 // thread starts, since it reads the environment.
 bool output_takes_escapes();
