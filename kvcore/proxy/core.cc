@@ -139,10 +139,6 @@ Core::Core(Executor& executor, std::unique_ptr<client::Endpoints> endpoints,
   tick();
 }
 
-Core::~Core() {
-  upstream_.executor.cancel(tick_timer_);
-}
-
 Core::CallId Core::keep(const google::protobuf::Message* response,
                         std::shared_ptr<TokenClient> token_client, Done done) {
   const CallId id = ++last_call_;
@@ -469,7 +465,7 @@ void Core::renew(const api::LeaseKeepAliveCall& call, Done done) {
 // Runs once a second.
 void Core::tick() {
   const Instant now = upstream_.executor.now();
-  tick_timer_ = upstream_.executor.run_at(now + 1s, [this] { tick(); });
+  tick_timer_.set(upstream_.executor, now + 1s, [this] { tick(); });
   token_clients_.drop_idle();
   std::erase_if(snapshots_, [&](const auto& entry) {
     return !is_pending(entry.first) && now - entry.second.begun > kSnapshotIdleTimeout;

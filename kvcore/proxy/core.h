@@ -18,6 +18,7 @@
 #include "conclave/proxy/token_clients.h"
 #include "conclave/proxy/waiting_call.h"
 #include "conclave/proxy/watch_streams.h"
+#include "conclave/store/timer.h"
 
 namespace conclave::proxy {
 
@@ -49,7 +50,6 @@ class Core {
   static Result<std::unique_ptr<Core>> open(Executor& executor, ChannelFactory& factory,
                                             const CoreOptions& options,
                                             WatchStreams::Clients& clients);
-  ~Core();
   Core(const Core&) = delete;
   Core& operator=(const Core&) = delete;
 
@@ -119,7 +119,7 @@ class Core {
   const std::function<void(bool)> on_tick_;
   const std::function<void(bool)> on_login_;
   StoreMonitor store_;
-  Executor::TimerId tick_timer_ = 0;
+  Timer tick_timer_;
   struct Snapshot {
     const api::Credentials* credentials;
     std::unique_ptr<SnapshotStream> stream;

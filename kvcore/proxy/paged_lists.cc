@@ -127,13 +127,11 @@ void PagedLists::wait(Id id, List& list) {
   list.waits_since = executor_.now();
   waiting_.emplace(++last_number_, id);
   if (std::exchange(is_due_, true)) return;
-  executor_.cancel(timer_);
-  timer_ = executor_.run_at(executor_.now(), [this] { go_on(); });
+  timer_.set(executor_, executor_.now(), [this] { go_on(); });
 }
 
 void PagedLists::go_on() {
   is_due_ = false;
-  timer_ = 0;
   for (const auto& [turn, id] : std::exchange(waiting_, {})) {
     const auto found = lists_.find(id);
     if (found == lists_.end()) continue;
@@ -150,7 +148,7 @@ void PagedLists::go_on() {
     }
   }
   if (waiting_.empty() || is_due_) return;
-  timer_ = executor_.run_at(executor_.now() + kListRoomPause, [this] { go_on(); });
+  timer_.set(executor_, executor_.now() + kListRoomPause, [this] { go_on(); });
 }
 
 void PagedLists::end(Id id, const api::Outcome& outcome) {

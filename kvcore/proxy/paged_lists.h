@@ -10,6 +10,7 @@
 #include "conclave/api/outcome.h"
 #include "conclave/api/response_room.h"
 #include "conclave/store/executor.h"
+#include "conclave/store/timer.h"
 
 namespace conclave::proxy {
 
@@ -34,7 +35,6 @@ class PagedLists {
   static bool may_be_long(const etcdserverpb::RangeRequest& request);
 
   PagedLists(Executor& executor, Reader reader) : executor_(executor), reader_(std::move(reader)) {}
-  ~PagedLists() { executor_.cancel(timer_); }
   PagedLists(const PagedLists&) = delete;
   PagedLists& operator=(const PagedLists&) = delete;
 
@@ -79,7 +79,7 @@ class PagedLists {
   // The bytes expected from reads in flight. Large unpaged reads count in whole_bytes_ only.
   std::uint64_t page_bytes_ = 0;
   std::uint64_t whole_bytes_ = 0;
-  Executor::TimerId timer_ = 0;
+  Timer timer_;
   bool is_due_ = false;  // true if timer_ is set to fire immediately
 };
 

@@ -18,12 +18,10 @@ void SnapshotStream::ask(std::size_t attempt) {
   // Two members can be passed over before a client's usual time-out of 5 s.
   constexpr std::chrono::milliseconds kSilenceMax{1500};
   if (attempt < upstream_.endpoints.size()) {
-    silence_timer_ =
-        upstream_.executor.run_at(upstream_.executor.now() + kSilenceMax, [this, attempt] {
-          silence_timer_ = 0;
-          calls_.rbegin()->second.avoid_member();
-          ask(attempt + 1);
-        });
+    silence_timer_.set(upstream_.executor, upstream_.executor.now() + kSilenceMax, [this, attempt] {
+      calls_.rbegin()->second.avoid_member();
+      ask(attempt + 1);
+    });
   }
   Channel::StreamSink sink{
       .message = [this, attempt](std::string_view bytes) { received(attempt, bytes); },
@@ -33,7 +31,7 @@ void SnapshotStream::ask(std::size_t attempt) {
 }
 
 void SnapshotStream::received(std::size_t attempt, std::string_view bytes) {
-  upstream_.executor.cancel(std::exchange(silence_timer_, 0));
+  silence_timer_.cancel();
   std::erase_if(calls_, [attempt](const auto& call) { return call.first != attempt; });
   etcdserverpb::SnapshotResponse response;
   if (!response.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return;
@@ -48,7 +46,7 @@ void SnapshotStream::closed(std::size_t attempt, const CallStatus& status) {
     calls_.erase(attempt);
     return;
   }
-  upstream_.executor.cancel(std::exchange(silence_timer_, 0));
+  silence_timer_.cancel();
   if (status.code == 0) {
     last_ = Piece(std::optional<std::string>());
     begin({});

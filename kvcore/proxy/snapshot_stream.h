@@ -13,6 +13,7 @@
 #include "conclave/client/core/channel.h"
 #include "conclave/proxy/upstream.h"
 #include "conclave/proxy/waiting_call.h"
+#include "conclave/store/timer.h"
 
 namespace conclave::proxy {
 
@@ -27,7 +28,6 @@ class SnapshotStream {
   // `begun` is called when the first piece has arrived, or the store has refused.
   SnapshotStream(const Upstream& upstream, std::string token,
                  std::function<void(api::Outcome)> begun);
-  ~SnapshotStream() { upstream_.executor.cancel(silence_timer_); }
   SnapshotStream(const SnapshotStream&) = delete;
   SnapshotStream& operator=(const SnapshotStream&) = delete;
 
@@ -47,7 +47,7 @@ class SnapshotStream {
   std::function<void(Piece)> waiting_;
   std::deque<std::string> pieces_;
   std::optional<Piece> last_;  // the end or the error, which follows pieces_
-  Executor::TimerId silence_timer_ = 0;
+  Timer silence_timer_;
   std::map<std::size_t, WaitingCall> calls_;  // by attempt; only one once a piece has arrived
 };
 

@@ -40,7 +40,6 @@ StoreWatch::StoreWatch(const Upstream& upstream, client::Caller& caller, const S
 
 StoreWatch::~StoreWatch() {
   drop_stream();
-  upstream_.executor.cancel(reopen_timer_);
   upstream_.dialer.cancel(connecting_);
 }
 
@@ -72,8 +71,7 @@ void StoreWatch::open() {
   create.set_start_revision(next_revision_);
   stream_->send(request.SerializeAsString());
   // A server that does not answer the creation hangs or cannot be reached.
-  silence_timer_ = upstream_.executor.run_at(upstream_.executor.now() + kSilenceLimit, [this] {
-    silence_timer_ = 0;
+  silence_timer_.set(upstream_.executor, upstream_.executor.now() + kSilenceLimit, [this] {
     const client::Endpoints::Index silent = connection_.endpoint;
     upstream_.dialer.connections().note_silence(connection_);
     reopen(/*endpoint_failed=*/true);
@@ -83,7 +81,7 @@ void StoreWatch::open() {
 
 void StoreWatch::drop_stream() {
   stream_.reset();
-  upstream_.executor.cancel(std::exchange(silence_timer_, 0));
+  silence_timer_.cancel();
 }
 
 void StoreWatch::reopen(bool endpoint_failed) {
@@ -91,11 +89,7 @@ void StoreWatch::reopen(bool endpoint_failed) {
   drop_stream();
   const bool tried_all = ++failures_ % upstream_.endpoints.size() == 0;
   const Duration pause = tried_all ? backoff_.next(upstream_.random) : Duration::zero();
-  upstream_.executor.cancel(reopen_timer_);
-  reopen_timer_ = upstream_.executor.run_at(upstream_.executor.now() + pause, [this] {
-    reopen_timer_ = 0;
-    connect();
-  });
+  reopen_timer_.set(upstream_.executor, upstream_.executor.now() + pause, [this] { connect(); });
 }
 
 void StoreWatch::request_progress() {
@@ -153,7 +147,7 @@ void StoreWatch::received(std::string_view bytes) {
   if (!response.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
     return reopen(/*endpoint_failed=*/true);
   }
-  if (response.created()) upstream_.executor.cancel(std::exchange(silence_timer_, 0));
+  if (response.created()) silence_timer_.cancel();
   if (response.canceled()) return canceled(response);
   if (response.created()) return created(response);
   const ResponseHeader& header = response.header();

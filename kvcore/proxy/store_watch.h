@@ -12,6 +12,7 @@
 #include "conclave/client/core/channel.h"
 #include "conclave/client/core/retry_delays.h"
 #include "conclave/proxy/upstream.h"
+#include "conclave/store/timer.h"
 
 namespace conclave::proxy {
 
@@ -106,8 +107,8 @@ class StoreWatch {
   bool is_paused_ = false;
   bool connects_on_resume_ = false;
   client::Dialer::WaiterId connecting_ = 0;
-  Executor::TimerId silence_timer_ = 0;  // while a creation is not answered
-  Executor::TimerId reopen_timer_ = 0;
+  Timer silence_timer_;  // while a creation is not answered
+  Timer reopen_timer_;
   Backoff backoff_ = client::kRequestBackoff;
   std::size_t failures_ = 0;  // in a row
   // Of those, the refusals by members that are stalled or have no leader.

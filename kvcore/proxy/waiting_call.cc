@@ -21,12 +21,11 @@ WaitingCall::WaitingCall(const Upstream& upstream, std::string token, std::strin
   }
   connecting_ = upstream_.dialer.wait([this] {
     connecting_ = 0;
-    upstream_.executor.cancel(std::exchange(connect_timer_, 0));
+    connect_timer_.cancel();
     open();
   });
   const Instant end = upstream_.executor.now() + std::chrono::seconds(5);
-  connect_timer_ = upstream_.executor.run_at(end, [this] {
-    connect_timer_ = 0;
+  connect_timer_.set(upstream_.executor, end, [this] {
     upstream_.dialer.cancel(std::exchange(connecting_, 0));
     closed({.code = static_cast<int>(api::StatusCode::unavailable), .message = "", .sent = false});
   });
@@ -34,7 +33,6 @@ WaitingCall::WaitingCall(const Upstream& upstream, std::string token, std::strin
 
 WaitingCall::~WaitingCall() {
   upstream_.dialer.cancel(connecting_);
-  upstream_.executor.cancel(connect_timer_);
 }
 
 // Uses a stream, since a unary call is a gRPC stream with one message in each direction.

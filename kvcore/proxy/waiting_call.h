@@ -5,6 +5,7 @@
 
 #include "conclave/client/core/channel.h"
 #include "conclave/proxy/upstream.h"
+#include "conclave/store/timer.h"
 
 namespace conclave::proxy {
 
@@ -38,7 +39,7 @@ class WaitingCall {
   const std::string request_;
   Channel::StreamSink sink_;
   client::Dialer::WaiterId connecting_ = 0;
-  Executor::TimerId connect_timer_ = 0;
+  Timer connect_timer_;
   client::Endpoints::Index endpoint_ = 0;
   std::unique_ptr<Stream> stream_;
 };
