@@ -46,13 +46,13 @@ class MetricsText {
  public:
   using Labels = std::initializer_list<std::pair<std::string_view, std::string_view>>;
 
-  void gauge(std::string_view name, std::string_view help, double value) {
+  void gauge(std::string_view name, std::string_view help, auto value) {
     begin(name, "gauge", help);
-    add({}, value);
+    add({}, static_cast<double>(value));
   }
-  void counter(std::string_view name, std::string_view help, double value) {
+  void counter(std::string_view name, std::string_view help, auto value) {
     begin(name, "counter", help);
-    add({}, value);
+    add({}, static_cast<double>(value));
   }
   void histogram(std::string_view name, std::string_view help, const DurationHistogram& histogram) {
     begin(name, "histogram", help);

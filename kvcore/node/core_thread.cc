@@ -169,8 +169,7 @@ void CoreThread::collect_metrics(std::function<void(std::string)> done) {
   const bool posted = post([this, done] {
     MetricsText text;
     write_metrics(*replica_, text);
-    text.gauge("conclave_requests_pending", "Requests that are not answered yet.",
-               static_cast<double>(unanswered()));
+    text.gauge("conclave_requests_pending", "Requests that are not answered yet.", unanswered());
     status_.write_metrics(text);
     text.histogram("etcd_disk_wal_fsync_duration_seconds", "Syncs of the log.",
                    log_thread_->sync_times());

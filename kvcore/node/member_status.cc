@@ -54,7 +54,7 @@ void MemberStatus::report_changes(const replica::Replica& replica,
 
 void MemberStatus::write_metrics(MetricsText& text) const {
   text.counter("etcd_server_leader_changes_seen_total", "Leaders that this member has followed.",
-               static_cast<double>(leader_changes_));
+               leader_changes_);
   text.counter("conclave_without_leader_seconds_total", "Time without a known leader.",
                std::chrono::duration<double>(without_leader_).count());
 }

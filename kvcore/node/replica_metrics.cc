@@ -23,7 +23,7 @@ void write_members(const replica::Replica& replica, MetricsText& text) {
              raft.config().is_learner(raft.id()) ? 1 : 0);
   text.gauge("conclave_missing_peer_links",
              "Running voters with which this member has no connection in either direction.",
-             static_cast<double>(replica.missing_links()));
+             replica.missing_links());
   text.begin("etcd_network_known_peers", "gauge", "Other members.");
   for (const replica::Member& member : replica.state().membership().all()) {
     if (member.id != raft.id()) text.add({{"Local", self}, {"Remote", hex(member.id)}}, 1);
@@ -42,29 +42,25 @@ std::int64_t existing_keys(const mvcc::Store& store) {
 
 void write_state(const replica::StateMachine& state, MetricsText& text) {
   const replica::StateMachine::Totals& totals = state.totals();
-  text.counter("etcd_mvcc_put_total", "Keys written.", static_cast<double>(totals.puts));
-  text.counter("etcd_mvcc_delete_total", "Keys deleted.", static_cast<double>(totals.deletes));
-  text.counter("etcd_mvcc_txn_total", "Transactions that write.",
-               static_cast<double>(totals.transactions));
+  text.counter("etcd_mvcc_put_total", "Keys written.", totals.puts);
+  text.counter("etcd_mvcc_delete_total", "Keys deleted.", totals.deletes);
+  text.counter("etcd_mvcc_txn_total", "Transactions that write.", totals.transactions);
   text.gauge("etcd_debugging_mvcc_current_revision", "Revision of the store.",
-             static_cast<double>(state.store().current_revision()));
-  text.gauge("etcd_debugging_mvcc_keys_total", "Keys that exist.",
-             static_cast<double>(existing_keys(state.store())));
+             state.store().current_revision());
+  text.gauge("etcd_debugging_mvcc_keys_total", "Keys that exist.", existing_keys(state.store()));
   text.gauge("conclave_keys", "Keys, including deleted ones that are not compacted.",
-             static_cast<double>(state.store().key_count()));
+             state.store().key_count());
   text.gauge("etcd_debugging_mvcc_compact_revision", "Oldest revision that can be read.",
-             static_cast<double>(state.store().compact_revision()));
+             state.store().compact_revision());
   text.gauge("etcd_debugging_auth_revision", "Revision of users and roles.",
-             static_cast<double>(state.accounts().revision()));
+             state.accounts().revision());
   const lease::Lessor& lessor = state.lessor();
-  text.gauge("conclave_leases", "Leases; each session has one.",
-             static_cast<double>(lessor.size()));
+  text.gauge("conclave_leases", "Leases; each session has one.", lessor.size());
   text.counter("etcd_debugging_server_lease_expired_total", "Leases that expired.",
-               static_cast<double>(totals.expired_leases));
-  text.gauge("conclave_locks_held", "Locks and leaderships that are held.",
-             static_cast<double>(lessor.locks().held()));
+               totals.expired_leases);
+  text.gauge("conclave_locks_held", "Locks and leaderships that are held.", lessor.locks().held());
   text.gauge("conclave_locks_waited_for", "Clients that wait for a lock or leadership.",
-             static_cast<double>(lessor.locks().waiting()));
+             lessor.locks().waiting());
 }
 
 }  // namespace
@@ -72,20 +68,19 @@ void write_state(const replica::StateMachine& state, MetricsText& text) {
 void write_metrics(const replica::Replica& replica, MetricsText& text) {
   write_members(replica, text);
   text.counter("etcd_server_proposals_committed_total",
-               "Index of the last entry that is committed.",
-               static_cast<double>(replica.raft().log().committed()));
+               "Index of the last entry that is committed.", replica.raft().log().committed());
   text.counter("etcd_server_proposals_applied_total", "Index of the last entry that is applied.",
-               static_cast<double>(replica.state().applied_index()));
+               replica.state().applied_index());
   text.counter("etcd_server_proposals_failed_total", "Writes that timed out.",
-               static_cast<double>(replica.timed_out_writes()));
+               replica.timed_out_writes());
   text.gauge("etcd_server_proposals_pending", "Writes that wait to be applied.",
-             static_cast<double>(replica.pending_writes()));
+             replica.pending_writes());
   text.gauge("conclave_member_stalled",
              "Whether this member's disk hangs, or it cannot commit or apply entries.",
              replica.stall().any() ? 1 : 0);
   write_state(replica.state(), text);
   text.gauge("etcd_debugging_mvcc_watcher_total", "Watchers of all streams.",
-             static_cast<double>(replica.watches().watcher_count()));
+             replica.watches().watcher_count());
 }
 
 }  // namespace conclave::server

@@ -489,17 +489,13 @@ void Core::ask_for_login() {
 }
 
 void Core::write_metrics(MetricsText& text) const {
-  text.gauge("conclave_proxy_watchers", "Watchers that clients have created.",
-             static_cast<double>(watches_.watchers()));
+  text.gauge("conclave_proxy_watchers", "Watchers that clients have created.", watches_.watchers());
   text.gauge("conclave_proxy_store_watches", "Watches at the store that serve these.",
-             static_cast<double>(watches_.store_watches()));
-  text.counter("conclave_proxy_calls_total", "Calls that were passed on to the store.",
-               static_cast<double>(calls_));
+             watches_.store_watches());
+  text.counter("conclave_proxy_calls_total", "Calls that were passed on to the store.", calls_);
   text.counter("conclave_proxy_cached_reads_total",
-               "Serializable reads that were answered from the cache.",
-               static_cast<double>(caches_.reads.hits()));
-  text.counter("conclave_proxy_renewals_total", "Lease renewals that were passed on.",
-               static_cast<double>(renewals_));
+               "Serializable reads that were answered from the cache.", caches_.reads.hits());
+  text.counter("conclave_proxy_renewals_total", "Lease renewals that were passed on.", renewals_);
   text.gauge("conclave_proxy_has_store", "Whether the store can be reached.",
              store_.is_reachable() ? 1 : 0);
 }

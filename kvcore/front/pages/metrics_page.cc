@@ -24,12 +24,11 @@ void write_status(const etcdserverpb::StatusResponse& status, MetricsText& text)
   text.add({{"cluster_version", api::kApiVersion.substr(0, api::kApiVersion.rfind('.'))}}, 1);
   // If Status failed, omit these metrics, because zeros would mislead alerts on the store's growth.
   if (status.dbsize() == 0 && status.dbsizequota() == 0) return;
-  text.gauge("etcd_mvcc_db_total_size_in_bytes", "Size of the store.",
-             static_cast<double>(status.dbsize()));
+  text.gauge("etcd_mvcc_db_total_size_in_bytes", "Size of the store.", status.dbsize());
   text.gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Part of the store that holds data.",
-             static_cast<double>(status.dbsizeinuse()));
+             status.dbsizeinuse());
   text.gauge("etcd_server_quota_backend_bytes", "Size of the store at which writes are refused.",
-             static_cast<double>(status.dbsizequota()));
+             status.dbsizequota());
 }
 
 // The moment at which this process began, in seconds since 1970.
@@ -46,11 +45,10 @@ void write_process(MetricsText& text) {
                seconds(usage.ru_utime) + seconds(usage.ru_stime));
   std::error_code ignored;
   const auto files = std::filesystem::directory_iterator("/proc/self/fd", ignored);
-  text.gauge("process_open_fds", "Open file descriptors.",
-             static_cast<double>(std::distance(begin(files), end(files))));
+  text.gauge("process_open_fds", "Open file descriptors.", std::distance(begin(files), end(files)));
   rlimit limit{};
   getrlimit(RLIMIT_NOFILE, &limit);
-  text.gauge("process_max_fds", "Limit on open descriptors.", static_cast<double>(limit.rlim_cur));
+  text.gauge("process_max_fds", "Limit on open descriptors.", limit.rlim_cur);
   double pages = 0;
   double resident_pages = 0;
   std::ifstream("/proc/self/statm") >> pages >> resident_pages;
