@@ -1,7 +1,6 @@
 #include "conclave/api/errors.h"
 
 #include <algorithm>
-#include <array>
 
 namespace conclave::api {
 

@@ -5,7 +5,6 @@
 #include <map>
 #include <span>
 #include <sstream>
-#include <string_view>
 #include <tuple>
 #include <utility>
 

@@ -1,6 +1,5 @@
 #include "conclave/node/core_queue.h"
 
-#include <optional>
 #include <utility>
 
 namespace conclave::server {

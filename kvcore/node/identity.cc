@@ -1,7 +1,6 @@
 #include "conclave/node/identity.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include "conclave/base/bytes.h"

@@ -521,8 +521,7 @@ Result<void> Start::force_without_log() {
 // This reads the whole store, and so also finds damage.
 Result<void> Start::make_replica() {
   replica::Options settings = replica_options(options_, member_.identity);
-  // Never derived from the seed: the incarnation distinguishes the requests of this run from those
-  // of earlier runs that are still in the log.
+  // The incarnation tells this run's requests from those of earlier runs that are still in the log.
   settings.incarnation = random_seed();
   settings.repairs = member_.repairs;
   wal::Recovered& log = member_.recovered;

@@ -116,7 +116,7 @@ Result<std::unique_ptr<Node>> Node::start(NodeOptions options, OnFailure on_fail
   DataDirectory directory(options.data_dir);
   if (Result<void> made = directory.make(); !made) return made.error();
   if (Result<void> unused = check_not_in_use(directory); !unused) return unused.error();
-  Random random(options.seed != 0 ? options.seed : random_seed());
+  Random random(random_seed());
   const auto ask = [&](const auto& urls) { return ask_with_retries(options, urls); };
   SurveyPeers survey;
   if (!options.listen_peer_urls.empty()) {

@@ -94,8 +94,6 @@ struct NodeOptions {
   // If the function returns false, the start ends with Errc::cancelled. Must not block. May be
   // empty.
   std::function<bool(const std::string& reason)> keeps_waiting;
-  std::uint64_t seed =
-      0;  // of the random numbers for elections and lease ids; 0: drawn from the system
   RoleHooks role_hooks;
 };
 

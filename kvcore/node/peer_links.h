@@ -50,7 +50,6 @@ class PeerLinks final : private transport::Events {
   void stop();
   std::shared_ptr<transport::Inbox> inbox() const { return links_->inbox(); }
   void write_metrics(MetricsText& text) const;
-  const std::vector<std::string>& urls() const { return links_->urls(); }
 
   // Connects to the members that the replica knows, disconnects from others, and reports a change
   // of the leader. Does nothing if neither changed.

@@ -141,6 +141,7 @@ std::string encode(const PeerContent& content) {
     packet.mutable_link_report()->mutable_linked()->Add(report->linked.begin(),
                                                         report->linked.end());
   } else {
+    CONCLAVE_CHECK(std::holds_alternative<LogLost>(content), "every kind of message is encoded");
     packet.mutable_log_lost();
   }
   return packet.SerializeAsString();

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <memory>
-#include <string_view>
 
 #include "conclave/front/grpc/grpc_routes.h"
 #include "conclave/front/pages/web_answer.h"

@@ -1,7 +1,6 @@
 #include "conclave/front/json/json_message.h"
 
 #include <memory>
-#include <utility>
 
 #include <google/protobuf/message.h>
 #include <google/protobuf/util/json_util.h>

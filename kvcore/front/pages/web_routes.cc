@@ -1,7 +1,6 @@
 #include "conclave/front/pages/web_routes.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "conclave/api/version.h"
 #include "conclave/api/wire_names.h"

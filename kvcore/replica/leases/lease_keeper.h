@@ -104,7 +104,6 @@ class LeaseKeeper {
     return (!in_flight_.empty() && in_flight_.front().deadline <= now) ||
            (!waiting_.empty() && waiting_.front().deadline <= now);
   }
-  bool idle() const { return waiting_.empty() && in_flight_.empty(); }
   std::size_t size() const { return waiting_.size() + in_flight_.size(); }
 
  private:

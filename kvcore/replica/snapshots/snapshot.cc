@@ -1,6 +1,5 @@
 #include "conclave/replica/snapshots/snapshot.h"
 
-#include <limits>
 #include <utility>
 
 #include "conclave/base/bytes.h"

@@ -1,7 +1,6 @@
 #include "conclave/replica/storage/hash_checks.h"
 
 #include <algorithm>
-#include <string>
 #include <utility>
 
 #include "conclave/base/text/format.h"

@@ -56,7 +56,7 @@ TEST(LeaseKeeper, AnEntryThatWasOnlySlowAnswersItsRenewals) {
   EXPECT_EQ(keeper.finish_renewal(3).size(), 2U);
   EXPECT_TRUE(keeper.finish_renewal(2).empty());
   EXPECT_EQ(keeper.finish_renewal(4).at(0).id, 4U);
-  EXPECT_TRUE(keeper.idle());
+  EXPECT_EQ(keeper.size(), 0U);
 }
 
 }  // namespace
