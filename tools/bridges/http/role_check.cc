@@ -56,8 +56,8 @@ Response role_response(const Request& request, const election::Serving& serving)
   }
   std::string_view path = request.path;
   if (path.ends_with('/')) path.remove_suffix(1);
-  if (std::ranges::contains(kLeaderPaths, path) || (path == "/read-only" && serving.leads)) {
-    return text_response(serving.leads ? 200 : 503, serving.leads ? "leader" : "not the leader");
+  if (std::ranges::contains(kLeaderPaths, path)) {
+    return serving.leads ? text_response(200, "leader") : text_response(503, "not the leader");
   }
   if (path != "/replica" && path != "/read-only" && path != "/health") {
     return text_response(404, "this port serves /primary, /replica, /read-only and /health");
@@ -67,9 +67,9 @@ Response role_response(const Request& request, const election::Serving& serving)
   if (std::ranges::any_of(request.query, is_tag)) {
     return text_response(503, "a candidate has no tags");
   }
+  if (path == "/read-only" && serving.leads) return text_response(200, "leader");
   if (path != "/health") return follower_response(request, serving);
-  return text_response(serving.is_healthy ? 200 : 503,
-                       serving.is_healthy ? "healthy" : "unhealthy");
+  return serving.is_healthy ? text_response(200, "healthy") : text_response(503, "unhealthy");
 }
 
 Result<std::shared_ptr<void>> serve_role_checks(const Url& url, const election::AskServing& ask) {
