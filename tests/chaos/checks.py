@@ -9,7 +9,7 @@ import itertools
 import math
 from collections.abc import Iterator
 
-from .history import Demand, Effect, Event, History, Kind, Promise, Request, Status, Write
+from .history import Claim, Demand, Effect, Event, History, Kind, Promise, Request, Status, Write
 
 STEP_S = 0.5
 # From the manual: the three checks that fail at once, and the longest patience with a server or a disk that hangs.
@@ -43,6 +43,7 @@ class Rules:
     new_id_grace_s: float = 0
     members: tuple[str, ...] = ("member-a", "member-b", "member-c")
     has_failsafe: bool = False
+    servers_with_http: tuple[str, ...] = ()
 
     @property
     def window_s(self) -> float:
@@ -193,22 +194,44 @@ def wrongly_lost(history: History, rules: Rules, by_routine: bool) -> Iterator[F
             yield Finding("acknowledged writes are lost", write.ended, write.ended)
 
 
+def interleaved(records: list) -> Iterator[tuple[Write | Claim, str]]:
+    """Each record that lies between two of another server, which are too close for two hand-overs, and that server."""
+    for record in records:
+        others = [each for each in between(records, record.began - 0.5, record.ended + 0.5) if each.server != record.server]
+        before = {each.server for each in others if each.ended < record.began}
+        for server in before & {each.server for each in others if each.began > record.ended}:
+            yield record, server
+
+
 def two_primaries(history: History, rules: Rules) -> Iterator[Finding]:
-    """One server's write lies between two of another, which are too close for two hand-overs."""
-    for write in history.writes:
-        others = [each for each in between(history.writes, write.began - 0.5, write.ended + 0.5) if each.server != write.server]
-        before = {each.server for each in others if each.ended < write.began}
-        for server in before & {each.server for each in others if each.began > write.ended}:
-            # A primary that wakes up is stopped only a moment later.
-            woke = [event for event in faults(history, write.began - rules.ttl_s / 2, write.ended, (server, write.server))
-                    if Effect.FREEZES in event.effects and event.ended - SLACK_S <= write.ended]
-            if not woke or rules.counts_copies:
-                yield Finding(" and ".join(sorted((server, write.server))) + " accept writes together", write.began, write.ended)
+    for write, server in interleaved(history.writes):
+        # A primary that wakes up is stopped only a moment later.
+        woke = [event for event in faults(history, write.began - rules.ttl_s / 2, write.ended, (server, write.server))
+                if Effect.FREEZES in event.effects and event.ended - SLACK_S <= write.ended]
+        if not woke or rules.counts_copies:
+            yield Finding(" and ".join(sorted((server, write.server))) + " accept writes together", write.began, write.ended)
+
+
+def wrong_claims(history: History, rules: Rules) -> Iterator[Finding]:
+    """/primary passes on one server at most, even on one that wakes up, and it passes on the server that accepts writes."""
+    for claim, server in interleaved(history.claims):
+        # The operator's step is noted when it begins or ends.
+        if not any("--force" in step.text for step in between(history.steps, claim.began - rules.ttl_s, claim.ended + rules.ttl_s)):
+            yield Finding("/primary passes on " + " and ".join(sorted((server, claim.server))), claim.began, claim.ended)
+    for write in between(history.writes, history.began, history.ended):
+        since, until = write.began - rules.switch_s, write.ended + rules.switch_s
+        if write.server not in rules.servers_with_http or any(each.server == write.server for each in between(history.claims, since, until)):
+            continue
+        # A server can accept writes while its candidate is dead or cannot demote it, or after an operator has promoted it.
+        if not any(write.server in event.hosts and event.touches(since, until) and not cuts_off_all(rules, event)
+                   and (event.is_fault or Effect.MEDDLES in event.effects) for event in history.events):
+            yield Finding(f"/primary fails on {write.server}, which accepts writes", write.began, write.ended)
 
 
 def check_writes(history: History, rules: Rules) -> Iterator[Finding]:
     yield from wrongly_lost(history, rules, by_routine=False)
     yield from two_primaries(history, rules)
+    yield from wrong_claims(history, rules)
     if history.stored is None:
         yield Finding("no primary shows its writes at the end", history.ended, history.ended)
 

@@ -3,13 +3,14 @@ import dataclasses
 import unittest
 
 from .checks import Rules, judge
-from .history import Boot, ClusterState, Demand, Effect, Event, Health, History, Kind, Promise, Read, Remark, Request, Status, Write
+from .history import Boot, Claim, ClusterState, Demand, Effect, Event, Health, History, Kind, Promise, Read, Remark, Request, Status, Write
 from .timeline import page
 
 SERVERS, BACKENDS = ("db-1", "db-2", "db-3"), ("web-1", "web-2")
 ASYNCHRONOUS = Rules(6, 3, SERVERS, BACKENDS, ("gateway-1",), is_durable=True, is_synchronous=False, counts_copies=False)
 SYNCHRONOUS = dataclasses.replace(ASYNCHRONOUS, is_synchronous=True)
 COPIES = dataclasses.replace(SYNCHRONOUS, counts_copies=True)
+WITH_HTTP = dataclasses.replace(ASYNCHRONOUS, servers_with_http=SERVERS)
 
 
 class MadeUpHistory(unittest.TestCase):
@@ -85,6 +86,26 @@ class Checks(MadeUpHistory):
         self.assertEqual(self.failed(), [1])
         self.event(Kind.SILENT, "db-1", 40, 69.5, Effect.FREEZES)
         self.assertEqual((self.failed(), self.failed(COPIES)), ([], [1]))
+
+    def test_primary_passes_on_two_servers_only_around_a_forced_step(self):
+        self.history.claims = [Claim(write.server, write.began, write.ended) for write in self.history.writes]
+        self.assertEqual(self.failed(WITH_HTTP), [])
+        self.history.claims[700] = dataclasses.replace(self.history.claims[700], server="db-1")
+        self.event(Kind.SILENT, "db-1", 40, 69.5, Effect.FREEZES)
+        for forced_at, failed in (63, [1]), (65, []), (75, []), (77, [1]):
+            self.history.steps = [Remark("elect db --hand-over db-2 --force", forced_at)]
+            self.assertEqual(self.failed(WITH_HTTP), failed, forced_at)
+
+    def test_primary_must_pass_on_a_primary_without_a_fault(self):
+        for gap_s, failed in (8, []), (10, [1]):
+            self.history.claims = [Claim(write.server, write.began, write.ended) for write in self.history.writes
+                                   if not 20 < write.ended < 20 + gap_s]
+            self.assertEqual(self.failed(WITH_HTTP), failed)
+        self.event(Kind.CLUSTER, "member-a member-b", 19, 30)
+        self.event(Kind.LOUD, "db-1", 19, 19)
+        self.assertEqual(self.failed(WITH_HTTP), [1])
+        self.event(Kind.LOUD, "db-1", 21, 22)
+        self.assertEqual(self.failed(WITH_HTTP), [])
 
     def test_a_failed_request_is_excused_only_by_a_fault_on_its_way(self):
         self.answer(30, error="status 503")

@@ -1,5 +1,6 @@
 """The site's users, and its monitoring. They keep their connections, and record what was acknowledged and by whom."""
 import contextlib
+import functools
 import itertools
 import threading
 import time
@@ -8,7 +9,8 @@ from collections.abc import Callable
 import urllib3
 
 from .checks import WEB_CLIENTS
-from .history import Failure, Health, Read, Request, Write
+from .database import HTTP_PORT
+from .history import Claim, Failure, Health, Read, Request, Write
 from .host import Host
 from .web import PORT
 
@@ -28,6 +30,8 @@ class Clients:
         self.writers = [self.site.start_thread(each) for each in writers]
         for each in self.watch_members, self.watch_status, *[self.browse] * WEB_CLIENTS:
             self.site.start_thread(each)
+        for host in self.database.hosts_with_http:
+            self.site.start_thread(functools.partial(self.check_role, host))
 
     def stop(self) -> None:
         """A write that was still on its way during the last read would seem lost."""
@@ -50,6 +54,15 @@ class Clients:
                     if not self.write(connection, host.name, False) and (new := connection.read(max(seen) - REORDERING) - seen):
                         seen |= new
                         self.history.add(self.history.reads, Read, host.name, frozenset(new))
+
+    def check_role(self, host: Host) -> None:
+        """It asks as HAProxy does, but far more often."""
+        pool = urllib3.HTTPConnectionPool(host.address, HTTP_PORT, timeout=self.site.rules.window_s, retries=False)
+        while not self.stopping.wait(INTERVAL_S):
+            began = self.history.now()
+            with contextlib.suppress(urllib3.exceptions.HTTPError):
+                if pool.request("OPTIONS", "/primary").status == 200:
+                    self.history.add(self.history.claims, Claim, host.name, began)
 
     def run_application(self) -> None:
         """Like a pool, it looks for the primary only when it has lost its connection."""

@@ -12,6 +12,7 @@ from .host import CLOCK_LIBRARY, Host, Unit, mount
 from .manual import Manual
 
 DISK_SIZE = "1g"
+HTTP_PORT = 8008
 VIRTUAL_ADDRESS = "10.0.0.50"
 CLOCKS_AHEAD_S = (0, -300, 420)
 
@@ -46,6 +47,7 @@ class Database(abc.ABC):
         self.manual, self.hosts, self.settings, self.ttl_s, self.peers = manual, hosts, settings, ttl_s, peers
         self.flags = ""
         self.variables = ""
+        self.hosts_with_http: list[Host] = []
         self.has_virtual_address = settings["address"] == "virtual"
         for host in hosts:
             (host.folder / self.directory).mkdir()
@@ -79,6 +81,8 @@ class Database(abc.ABC):
         line = re.sub(r" --(ttl|copies|failsafe) \S+", "", line[line.index("conclave elect"):]).replace("10.0.0.7", host.address)
         if self.settings["failsafe"] == "on" and self.disabled != "failsafe":
             line += f" --failsafe {host.address}:2391"
+        if host in self.hosts_with_http:
+            line += f" --http :{HTTP_PORT}"
         if self.disabled == "failover" and host is not self.hosts[0]:
             line += " --never-lead"
         flags = self.flags.replace("--copies 2", "") if self.disabled == "copies" else self.flags

@@ -11,7 +11,7 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator
 
-from ..support.system_postgresql import BIN
+from ..support.system_postgresql import BIN, VERSION
 from . import disks
 from .checks import faults
 from .history import Effect, Kind, Remark
@@ -345,6 +345,18 @@ def replace_machine(site, act):
         act.host.make_identity()
     act.hold()
     act.host.boot()
+    site.await_database()
+
+
+@event(Kind.SILENT, "replica", Effect.RESTARTS, Effect.ERASES, lane="database", database="postgresql")
+def rebuild_replica(site, act):
+    """The operator has the hooks clone a replica again."""
+    site.await_database()
+    if act.host in (site.primary(), *site.earlier_hosts) or any(text.startswith(("no server", "db-")) for text in site.impairments()):
+        raise Missed("the database cannot spare the machine's data")
+    request = act.host.folder / site.database.directory / f"{VERSION}/main.conclave/rebuild"
+    request.touch()
+    act.expect(site.wait_until(lambda: not request.exists(), ttls=60 / site.ttl_s), "the rebuild")
     site.await_database()
 
 

@@ -98,6 +98,14 @@ class Read:
 
 
 @dataclasses.dataclass(frozen=True)
+class Claim:
+    """A candidate has answered a request for /primary with status 200."""
+    server: str
+    began: float
+    ended: float
+
+
+@dataclasses.dataclass(frozen=True)
 class Failure:
     """The application could not write."""
     text: str
@@ -147,6 +155,7 @@ class History:
     events: list[Event] = dataclasses.field(default_factory=list)
     writes: list[Write] = dataclasses.field(default_factory=list)
     reads: list[Read] = dataclasses.field(default_factory=list)
+    claims: list[Claim] = dataclasses.field(default_factory=list)
     failures: list[Failure] = dataclasses.field(default_factory=list)
     requests: list[Request] = dataclasses.field(default_factory=list)
     statuses: list[Status] = dataclasses.field(default_factory=list)

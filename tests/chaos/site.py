@@ -84,6 +84,8 @@ class Site:
         self.cluster.keeps_history = settings["history"] == "long"
         kind = {"postgresql": PostgreSQL, "redis": Redis}[settings["database"]]
         self.database = kind(self.manual, servers, settings, ttl_s, programs.peers)
+        if self.manual.says("--http :8008"):
+            self.database.hosts_with_http = [host for host in servers if host not in self.earlier_hosts]
         self.web = Web(self.manual, backends, gateway, spare, settings, ttl_s, programs.peers)
         self.operator, self.rollout, self.clients = Operator(self), Rollout(self), Clients(self)
         self.rules = Rules(
@@ -91,6 +93,7 @@ class Site:
             tuple(host.name for host in self.web.bridges), self.database.is_durable, self.database.is_synchronous,
             members=tuple(host.name for host in members), has_failsafe=settings["failsafe"] == "on",
             counts_copies="--copies" in self.database.flags,
+            servers_with_http=tuple(host.name for host in self.database.hosts_with_http),
             closes_connections=settings["gateway"] == "nginx",
             new_id_grace_s=(ttl_s / 2 if settings["upgrade"] == "reboot" else 1)
             if settings["ids"] == "new-at-each-start" else 0)
