@@ -76,9 +76,4 @@ void GoAloneMachine::check_outcome(Instant now, const Snapshot& snapshot) {
   send(now, snapshot, std::move(txn));
 }
 
-void GoAloneMachine::give_up(Clocks, bool) {
-  if (!may_be_stored_ && !is_sending()) return fail(Errc::cancelled, "cancelled");
-  end(Error{Errc::cancelled, "the wait was cancelled; the request may be in effect"});
-}
-
 }  // namespace conclave::election

@@ -22,9 +22,6 @@ class GoAloneMachine final : public OperatorMachine<GoneAlone> {
  public:
   explicit GoAloneMachine(GoAloneConfig config);
 
-  // Called only when the caller cancels. A passed deadline is handled by time_out() instead.
-  void give_up(Clocks clocks, bool cancelled);
-
  private:
   void step(Clocks clocks, const Snapshot& snapshot) override;
   void ask(Clocks clocks, const Snapshot& snapshot);

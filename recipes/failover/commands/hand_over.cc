@@ -344,9 +344,4 @@ std::string HandOverMachine::why_cancelled(const Snapshot& snapshot, bool has_re
          leader.label() + " stays the leader";
 }
 
-void HandOverMachine::give_up(Clocks, bool) {
-  if (!may_be_stored_ && !is_sending()) return fail(Errc::cancelled, "the hand-over was cancelled");
-  end(Error{Errc::cancelled, "the wait was cancelled; the hand-over goes on"});
-}
-
 }  // namespace conclave::election

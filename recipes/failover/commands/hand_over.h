@@ -32,9 +32,6 @@ class HandOverMachine final : public OperatorMachine<HandOver, HandOverWarning> 
  public:
   explicit HandOverMachine(HandOverConfig config);
 
-  // Called only when the caller cancels. A passed deadline is handled by time_out() instead.
-  void give_up(Clocks clocks, bool cancelled);
-
  private:
   void step(Clocks clocks, const Snapshot& snapshot) override;
   void ask(Instant now, const Snapshot& snapshot);

@@ -81,6 +81,11 @@ class OperatorMachine {
     reader_.on_timer(clocks.now);
     advance(clocks);
   }
+  // Called only when the caller cancels. A passed deadline is handled by time_out() instead.
+  void give_up(Clocks, bool /*cancelled*/) {
+    if (!may_be_stored_ && !is_sending()) return fail(Errc::cancelled, "cancelled");
+    end(Error{Errc::cancelled, "the wait was cancelled; the request may be in effect"});
+  }
 
   std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
   Instant timer() const {

@@ -150,9 +150,4 @@ void PauseMachine::on_written(const Result<TxnResult>& response) {
   if (response && !response->succeeded) to_revoke_ = 0;
 }
 
-void PauseMachine::give_up(Clocks, bool) {
-  end(Error{Errc::cancelled, has_begun_ ? "the wait was cancelled; the request may be in effect"
-                                        : "cancelled; nothing was done"});
-}
-
 }  // namespace conclave::election

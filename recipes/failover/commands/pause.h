@@ -21,9 +21,6 @@ class PauseMachine final : public OperatorMachine<PauseChange> {
  public:
   explicit PauseMachine(PauseConfig config);
 
-  // Called only when the caller cancels. A passed deadline is handled by time_out() instead.
-  void give_up(Clocks clocks, bool cancelled);
-
  private:
   void step(Clocks clocks, const Snapshot& snapshot) override;
   void on_written(const Result<TxnResult>& response) override;
