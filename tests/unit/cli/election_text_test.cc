@@ -41,7 +41,7 @@ TEST(ElectionTableTest, ShowsEachCandidateWithItsRoleAndItsTroubles) {
             "db        a     a:5432  follower  following  16 MB      -\n"
             "db        b     b:5432  leader    running    -          3\n"
             "db        c     c:5432  follower  unhealthy  300 bytes  -\n"
-            "db        d     d:5432  -         stopped    unknown    -\n"
+            "db        d     d:5432  -         absent     unknown    -\n"
             "c:5432: the disk is full\n");
 }
 
@@ -52,6 +52,22 @@ TEST(ElectionTableTest, CallsNobodyTheLeaderBeforeThePromotion) {
             "ELECTION  HOST  VALUE   ROLE       STATE    LAG\n"
             "db        a     a:5432  candidate  elected  0\n"
             "db        b     b:5432  candidate  waiting  7\n");
+}
+
+TEST(ElectionTableTest, DoesNotTakeThePausedKeyForARunningLeader) {
+  CandidateStatus key;
+  key.contender.position = 1;
+  CandidateStatus record = database_at(0, "a", 0);
+  record.reason = "not-running";
+  record.is_last_leader = record.is_position_stale = true;
+  EXPECT_EQ(election_table({.name = "db",
+                            .candidates = {key},
+                            .leader_acts = true,
+                            .absent = {record},
+                            .pause = PauseStatus{.leader = "a:5432"}}),
+            "ELECTION  HOST  VALUE   ROLE    STATE   LAG\n"
+            "db        a     a:5432  leader  absent  unknown\n"
+            "The election is paused.\n");
 }
 
 TEST(ElectionTableTest, ShowsAnotherClientAndAnEmptyElection) {

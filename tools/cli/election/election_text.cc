@@ -108,7 +108,8 @@ std::pair<const char*, const char*> role_and_state(const ElectionStatus& status,
   const bool leads = is_first && status.leader_acts;
   const bool follows = one.must_follow && !is_first && status.leader_acts;
   const char* role = leads ? "leader" : follows ? "follower" : "candidate";
-  if (reason == election::Reason::not_running) return {leads ? role : "-", "stopped"};
+  const bool is_kept = status.pause && status.pause->leader && one.is_last_leader;
+  if (reason == election::Reason::not_running) return {is_kept ? "leader" : "-", "absent"};
   if (reason == election::Reason::demotion_fails) return {role, "cannot demote"};
   if (one.follow_fails) return {role, "cannot follow"};
   if (one.follow_runs) return {role, "joining"};
@@ -154,6 +155,9 @@ std::string trouble_lines(const CandidateStatus& one) {
 
 std::string election_table(const ElectionStatus& status) {
   std::vector<CandidateStatus> all = status.candidates;
+  // The key of a paused leader outlives its process, which is then listed as absent.
+  if (status.pause && status.pause->leader && !status.pause->leader_runs)
+    std::erase_if(all, [](const auto& one) { return one.contender.position == 1; });
   all.append_range(status.aside);
   all.append_range(status.absent);
   if (all.empty())
