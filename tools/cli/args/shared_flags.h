@@ -34,6 +34,7 @@ inline constexpr BooleanFlag kHistoryFlag{"history"};
 inline constexpr BooleanFlag kLeaderFlag{"leader"};
 inline constexpr TextFlag kLimitFlag{"limit", ValueKind::word};
 inline constexpr BooleanFlag kListFlag{"list"};
+inline constexpr BooleanFlag kTableFlag{"table"};
 inline constexpr TextFlag kOverrideHostFlag{"host"};
 inline constexpr BooleanFlag kQuietFlag{"quiet"};
 inline constexpr TextFlag kRegisterFlag{"register", ValueKind::key_part};

@@ -338,7 +338,7 @@ int show_leader(Client& client, const ElectFlags& flags) {
 }
 
 int list_elections(Client& client, const ElectFlags& flags) {
-  const auto text_of = flags.action == kElectTableFlag ? election_table : election_text;
+  const auto text_of = flags.action == kTableFlag ? election_table : election_text;
   if (!flags.name.empty()) {
     const auto status = Election::status(client, flags.name);
     if (!status) return fail(of_store(status.error()));
@@ -472,7 +472,7 @@ struct ElectAction {
 constexpr ElectAction kElectActions[] = {{kElectListenFlag, listen_to_election},
                                          {kLeaderFlag, show_leader},
                                          {kListFlag, list_elections},
-                                         {kElectTableFlag, list_elections},
+                                         {kTableFlag, list_elections},
                                          {kHistoryFlag, show_history},
                                          {kPauseFlag, pause_or_resume},
                                          {kElectResumeFlag, pause_or_resume, true},

@@ -22,7 +22,6 @@ inline constexpr TextFlag kBeforeHandOverFlag{"before-hand-over", ValueKind::lin
 inline constexpr TextFlag kSetCopiesFlag{"set-copies", ValueKind::line};
 inline constexpr DurationFlag kHookTimeoutFlag{"hook-timeout"};
 inline constexpr DurationFlag kFollowTimeoutFlag{"follow-timeout"};
-inline constexpr BooleanFlag kElectTableFlag{"table"};
 inline constexpr BooleanFlag kVacanciesFlag{"vacancies"};
 inline constexpr TextFlag kHandOverFlag{"hand-over"};
 inline constexpr BooleanFlag kStepDownFlag{"step-down"};

@@ -94,7 +94,7 @@ constexpr Flag kElectFlags[] = {
      {.help = "with --listen: also print when nobody leads",
       .needs = "listen",
       .goes_with_actions = true}},
-    {kElectTableFlag,
+    {kTableFlag,
      {.help = "show each candidate's host, role, state and lag; without NAME, for all elections",
       .acts_on_existing = true,
       .excludes = "VALUE"}},

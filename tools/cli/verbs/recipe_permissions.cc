@@ -41,7 +41,8 @@ struct Needs {
   }
   bool has(FlagId flag) const { return command.takes(flag) && command.is_in_effect(flag); }
   bool only_looks() const {
-    return has(kListFlag) || has(kStatusFlag) || has(kWatchFlag) || has(kHistoryFlag);
+    return has(kListFlag) || has(kTableFlag) || has(kStatusFlag) || has(kWatchFlag) ||
+           has(kHistoryFlag);
   }
 
   void prefix(const std::string& key, bool reads, bool writes) {
