@@ -40,9 +40,13 @@ Census::Census(std::span<const KeyValue* const> keys, std::uint64_t cluster_id) 
     const auto found = std::ranges::lower_bound(keys, key, {}, &KeyValue::key);
     return found != keys.end() && (*found)->key == key ? *found : nullptr;
   };
+  // Each instance takes a census of all others, so decode only the records that may be draining.
+  const auto is_draining = [](const std::string& record) {
+    return record.contains("draining") && session::Fields::of(record).text("status") == "draining";
+  };
   std::vector<const KeyValue*> present;
   for (const KeyValue* kv : keys) {
-    if (kv->key.ends_with("/instance") && !kv->value.contains("\nstatus=draining\n")) {
+    if (kv->key.ends_with("/instance") && !is_draining(kv->value)) {
       ++size;
       newest = std::max(newest, kv->create_revision);
     }

@@ -102,5 +102,12 @@ TEST_F(CensusOfKeys, AnyIdSurvivesAndNoValueDoesHarm) {
   }
 }
 
+TEST(Census, CountsNoInstanceWhoseRecordBeginsWithDraining) {
+  const KeyValue draining{.key = "+svc/web/a/instance", .value = "status=draining\naddress=a:1\n"};
+  const KeyValue up{.key = "+svc/web/b/instance", .value = "address=b:1\nzone=draining\n"};
+  const KeyValue* const keys[] = {&draining, &up};
+  EXPECT_EQ(registry::Census(keys, 1).size, 1);
+}
+
 }  // namespace
 }  // namespace conclave::registry
