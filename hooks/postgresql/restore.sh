@@ -29,7 +29,8 @@ is_restored_in_place() {
   if is_started_backup; then [[ -n $remembered ]] || ! has_replicas; else is_copied_directory && ! has_replicas; fi
 }
 
-mark_as_restored() { sign_next_timeline restored; }
+# A standby that has lost standby.signal has written nothing until it is started again.
+mark_as_restored() { has_state '(archive|in) recovery$' || sign_next_timeline restored; }
 is_marked_as_restored() {
   local file text
   find_last_history && peek "$file" && [[ $text =~ \ restored($'\n#'[^$'\n']*)*$'\n'$ ]]

@@ -122,7 +122,9 @@ class ServiceManager(Hooks):
         copy.stop()
         old.sql("INSERT INTO writes VALUES (1)")
         self.succeeds(old, "on-demote")
-        (copy.data / "standby.signal").unlink()
+        # Without these files, nothing shows that the copy needs a timeline of its own.
+        for file in copy.data / "standby.signal", copy.data / "backup_label.old", copy.folder / "data.conclave/system-id":
+            file.unlink()
         copy.start()
         self.succeeds(copy, "on-leader")
         copy.sql("INSERT INTO writes VALUES (2)")
