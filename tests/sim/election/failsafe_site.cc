@@ -106,6 +106,13 @@ void FailsafeSite::on_promotion(FailsafeHost& host, const Order& order) {
 }
 
 void FailsafeSite::check() {
+  for (const FailsafeHost& host : hosts) {
+    if (host.process == nullptr || !host.process->claims_to_lead()) continue;
+    for (const FailsafeHost& other : hosts) {
+      if (&other == &host || other.acts_on.empty()) continue;
+      return fail(host.config.value + " claims to lead beside " + other.config.value);
+    }
+  }
   const FailsafeHost* acting = leader();
   if (acting == nullptr || has_lost_store || server.store().find(acting->acts_on) != nullptr)
     return;

@@ -96,6 +96,8 @@ class FailsafeProcess final : runner::CandidacyPort {
   FailsafeProcess(FailsafeSite& site, FailsafeHost& host);
 
   bool runs() const { return !executor_.crashed(); }
+  // What `--http` would respond at /primary, even if the process had just woken from a freeze.
+  bool claims_to_lead() const { return runs() && core_->serving().leads; }
   bool is_gone() const { return has_crashed_ || (!runs() && hooks_.runs_nothing()); }
   ModelClient& client() { return client_; }
   void receive(const std::string& bytes);
