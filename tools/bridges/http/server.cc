@@ -96,8 +96,9 @@ class Loop : public std::enable_shared_from_this<Loop> {
   }
 
   void add_metrics(MetricsText& text) const {
-    text.gauge("conclave_http_connections", "Open connections.", connection_count_);
-    text.gauge("conclave_http_waiting_requests", "Requests without an answer yet.", waiting_count_);
+    text.gauge("conclave_http_connections", "Open connections.", connection_count_.load());
+    text.gauge("conclave_http_waiting_requests", "Requests without an answer yet.",
+               waiting_count_.load());
     text.gauge("conclave_http_held_bytes", "Bytes of unfinished requests and unread answers.",
                static_cast<double>(held_bytes_));
     text.begin("conclave_http_responses_total", "counter", "Answers, by status.");
