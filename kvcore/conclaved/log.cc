@@ -197,13 +197,18 @@ void flush_logs_at_crash() {
     flush_logs();
     former();
   });
-  struct sigaction on_abort {};
-  on_abort.sa_flags = SA_RESETHAND;
-  on_abort.sa_handler = [](int signal) {
+  struct sigaction on_crash {};
+  on_crash.sa_flags = SA_RESETHAND;
+  on_crash.sa_handler = [](int signal) {
     flush_logs();
     ::raise(signal);
   };
-  ::sigaction(SIGABRT, &on_abort, nullptr);
+  for (const int signal : {SIGABRT, SIGBUS, SIGSEGV}) {
+    struct sigaction present {};
+    ::sigaction(signal, nullptr, &present);
+    // A sanitizer's handler stays, for its report.
+    if (present.sa_handler == SIG_DFL) ::sigaction(signal, &on_crash, nullptr);
+  }
 }
 
 void take_grpc_log(Log* log) {

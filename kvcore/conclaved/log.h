@@ -62,7 +62,7 @@ class Log {
 
 // Waits until all logs have written their lines, for a second at most. Async-signal-safe.
 void flush_logs();
-// Makes the process call flush_logs() before it aborts, or terminates for an uncaught exception.
+// Makes the process call flush_logs() before a crash or an uncaught exception ends it.
 void flush_logs_at_crash();
 
 // Writes the messages of gRPC and protobuf to `log` as debug lines, instead of to stderr. This
