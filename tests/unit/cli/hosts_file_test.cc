@@ -47,10 +47,12 @@ TEST(HostsFile, IsReadAsPeopleAndSpreadsheetsSaveIt) {
   EXPECT_EQ(hosts_read_from("web1\nserver\n"), "web1/ server/");
 }
 
-TEST(HostsFile, WarnsOfAFirstOrLastRowThatIsUnlikeAllOthers) {
+TEST(HostsFile, WarnsOfARowThatIsUnlikeTheOthers) {
   for (const auto& [bytes, warning] : std::vector<std::pair<std::string, std::string>>{
            {"computer,site\nweb2,b\n", "line 1: 'computer' is read as a host"},
            {"Our servers\nweb1\nweb2\n", "line 1: 'Our' is read as a host"},
+           {"host,zone\nweb1,a\nweb2,\n", "line 3: 'web2' has no zone"},
+           {"host,zone,cores\nw1,a,8\nw2,a,8\nTotal,,16\n", "line 4: 'Total' is read as a host"},
            {"DNSHostName\nweb1\n", "line 1: 'DNSHostName' is read as a host"},
            {"host,zone\nweb1,a\nTotal,1\n", "line 3: 'Total' is read as a host"}}) {
     EXPECT_THAT(parse_hosts_file(bytes).value().warning, testing::StartsWith(warning));
@@ -106,7 +108,7 @@ TEST(HostsFile, ReadsAnInventorysCommentsAndKeepsItsVariablesWhole) {
 TEST(HostsFile, DoubtsZonesThatMayBeMissing) {
   for (const auto& [bytes, doubt] : std::vector<std::pair<std::string, std::string>>{
            {"host,zone\na,r1\nb,\nc,r2\nd,\n", "line 3: 'b' has no zone"},
-           {"a\tr1\nb\t\n", "line 2: 'b' has no zone"},
+           {"a\tr1\nb\t\nc\t\n", "line 2: 'b' has no zone"},
            {"host,rack\nweb1,a\nweb2,a\n", "line 1: no column is named zone"},
            {"a w\nb x\nc y\nd z\n", "line 1: no two hosts share a zone"},
            {"a ansible_port=22 rack=x\nb rack=x\n", "line 1: 'rack=x' is ignored"}}) {
@@ -118,6 +120,8 @@ TEST(HostsFile, AcceptsZonesThatOnlyResembleAMistake) {
   for (const auto& [bytes, hosts] : std::vector<std::pair<std::string, std::string>>{
            {"host,site,zone\na,berlin,\nb,berlin,\n", "a/ b/"},
            {"host,zone\nb,\nc,\na,r1\n", "b/ c/ a/r1"},
+           {"host,az\na,r1\nb,\nc,r2\n", "a/r1 b/ c/r2"},
+           {"host,zone\na,r1\nb,r2\nc,\nd,\n", "a/r1 b/r2 c/ d/"},
            {"a r1\nb # old, slow\nc r2\nd\n", "a/r1 b/ c/r2 d/"},
            {"a ansible_host=192.0.2.1\nb os=x zone=\n", "a/ b/"},
            {"a 10.0.1.0/24\nb 10.0.2.0/24\n", "a/10.0.1.0/24 b/10.0.2.0/24"},

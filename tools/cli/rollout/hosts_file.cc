@@ -29,7 +29,8 @@ namespace conclave::cli {
 namespace {
 
 constexpr std::string_view kHostHeadings[] = {"host", "hosts", "hostname", "hostnames", "hostid"};
-constexpr std::string_view kZoneHeadings[] = {"zone", "zones", "availabilityzone"};
+constexpr std::string_view kZoneHeadings[] = {"zone", "zones", "zonename", "az",
+                                              "availabilityzone"};
 // A first row that has one of these cells is a header that lacks the column host.
 constexpr std::string_view kOtherHeadings[] = {"name", "id",   "server", "node", "machine",
                                                "fqdn", "zone", "host",   "hosts"};
@@ -291,9 +292,22 @@ Result<void> check_unnamed_column(HostsFile& file, const std::vector<std::size_t
   return {};
 }
 
+// A table may name a zone only in its first row. That is likely if no zone repeats and several
+// hosts lack one, unless those come last, as hosts that give their own --zone often do.
+void judge_empty_cell(HostsFile& file, const std::string& remark) {
+  const auto has_zone = [](const HostsFile::Host& host) { return !host.zone.empty(); };
+  std::multiset<std::string_view> zones;
+  for (const auto& host : file.hosts | std::views::filter(has_zone)) zones.insert(host.zone);
+  const bool repeats = std::ranges::adjacent_find(zones) != zones.end();
+  const std::size_t empty = file.hosts.size() - zones.size();
+  if (repeats && empty < zones.size()) return;
+  const bool come_last = zones.size() > 1 && std::ranges::is_partitioned(file.hosts, has_zone);
+  (repeats || empty == 1 || come_last ? file.warning : file.doubt_about_zones) = remark;
+}
+
 // A title, a header with other names, or a total would be read as a host that never asks. Such a
-// row is a plain word at the top, or a word with a number at the bottom. Returns a warning for it,
-// if no other host's name is a plain word, and no other host has its zone.
+// row begins with a plain word, and is the first row, or a last row without a zone's name. Returns
+// a warning for it, if no other host's name is a plain word, and no other host has its zone.
 std::string warning_about_odd_row(const std::vector<HostsFile::Host>& hosts,
                                   const std::vector<std::size_t>& lines, bool has_header) {
   const auto is_word = [](const HostsFile::Host& host) {
@@ -302,7 +316,8 @@ std::string warning_about_odd_row(const std::vector<HostsFile::Host>& hosts,
   if (hosts.size() < 2 || std::ranges::count_if(hosts, is_word) != 1) return "";
   const bool is_top = !has_header && is_word(hosts.front());
   const HostsFile::Host& odd = is_top ? hosts.front() : hosts.back();
-  if (!is_top && !(is_word(odd) && parse_integer<std::uint64_t>(odd.zone))) return "";
+  const bool lacks_zone = has_header && odd.zone.empty() && !hosts.front().zone.empty();
+  if (!is_top && !(is_word(odd) && (lacks_zone || parse_integer<int>(odd.zone)))) return "";
   if (!odd.zone.empty() && std::ranges::count(hosts, odd.zone, &HostsFile::Host::zone) > 1)
     return "";
   return at_hosts_line(
@@ -332,6 +347,7 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
           "no column is named zone; if one holds the zones, rename that column to zone; if the "
           "hosts give their own --zone, add an empty column zone");
   }
+  std::string empty_cell;
   std::vector<std::size_t> lines;             // of each host
   std::map<std::string, std::size_t> places;  // of each host, by its name without capitals
   for (std::size_t next_line = layout->header_line + 1; !text.empty();) {
@@ -348,20 +364,17 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
                               "this line looks like a header; name its columns host and zone, or "
                               "add that header above it");
     }
-    if (const std::string ignored = has_header ? "" : drop_inventory_variables(*cells);
-        !ignored.empty()) {
-      doubt(line, shown_cell(ignored) +
-                      " is ignored, so the host has no zone; add zone=NAME, or zone= if it gives "
-                      "its own --zone");
-    }
+    const std::string ignored = has_header ? "" : drop_inventory_variables(*cells);
+    if (!ignored.empty())
+      doubt(line, shown_cell(ignored) + " is ignored; give the host zone=NAME, or an empty zone=");
     const Result<HostsFile::Host, std::string> host = host_in_row(*cells, *layout);
     if (!host) return wrong_hosts_line(line, host.error());
-    // In a table, an empty cell often stands for the value above it.
+    // In a table, an empty cell may stand for the value above it.
     if (host->zone.empty() && !lines.empty() && !file.hosts.back().zone.empty() &&
-        row.find_first_of(",;\t") < row.find_first_of("#=")) {
-      doubt(line, shown_cell(host->id) +
-                      " has no zone, unlike the line above; give each host its zone, or list the "
-                      "hosts without one first");
+        row.find_first_of(",;\t") < row.find_first_of("#=") && empty_cell.empty()) {
+      empty_cell = at_hosts_line(line, shown_cell(host->id) +
+                                           " has no zone, unlike the line above; give each host "
+                                           "its zone, or list the hosts without one first");
     }
     const auto [place, is_new] = places.emplace(lower_cased(host->id), lines.size());
     if (is_new) {
@@ -379,6 +392,7 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
   if (good && !has_header) good = check_unnamed_column(file, lines);
   if (!good) return good.error();
   file.warning = warning_about_odd_row(file.hosts, lines, has_header);
+  if (!empty_cell.empty()) judge_empty_cell(file, empty_cell);
   return file;
 }
 

@@ -13,7 +13,7 @@ struct HostsFile {
   using Host = RolloutPlan::Host;  // a host's id and zone; the zone is empty if the file gives none
 
   std::vector<Host> hosts{};  // the hosts in file order: at least one, with unique ids
-  std::string warning{};      // names a row that may be no host ("line N: ..."), or is empty
+  std::string warning{};      // names a row that may be misread ("line N: ..."), or is empty
   // Explains why the zones may have been misread ("line N: ..."), or is empty. Wrong zones matter
   // only with --zone-limit, so the caller decides whether this is an error or a warning.
   std::string doubt_about_zones{};
