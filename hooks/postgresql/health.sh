@@ -46,7 +46,7 @@ REPLAY_IS_BLOCKED="EXISTS (SELECT FROM pg_stat_activity startup WHERE backend_ty
 
 # Nobody reads a slot on a former primary. On the primary, a consumer may be away until its WAL exceeds the usual amount.
 # Only PostgreSQL 17 has the column `synced`, which marks its own copies of the primary's slots.
-IDLE_SLOTS="SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_replication_slots slot
+IDLE_SLOTS="SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_get_replication_slots() slot
   WHERE NOT active AND restart_lsn IS NOT NULL AND CASE WHEN pg_is_in_recovery() THEN to_jsonb(slot) ->> 'synced' IS DISTINCT FROM 'true'
     ELSE pg_current_wal_lsn() - restart_lsn >
       greatest(pg_size_bytes(current_setting('wal_keep_size')), pg_size_bytes(current_setting('max_wal_size'))) END"
@@ -68,15 +68,16 @@ REPLICA_NAME="CASE WHEN pg_is_in_recovery() AND current_setting('recovery_min_ap
   btrim(substring(current_setting('primary_conninfo') FROM 'application_name=(''[^'']*''|[^ ]+)'), chr(39)),
   nullif(current_setting('cluster_name'), ''), 'walreceiver') END"
 
-# What changes slowly. `read_details` parses the row.
+# What changes slowly. `read_details` parses the row. The functions cost less than the views that are built on them.
 DETAILS_QUERY="SELECT CASE WHEN pg_is_in_recovery() THEN $REPLAY_IS_BLOCKED END,
   CASE WHEN pg_is_in_recovery() THEN (SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup') END, ($IDLE_SLOTS),
-  (SELECT string_agg(substr(slot_name, 19), ' ') FROM pg_replication_slots WHERE slot_name ~ '^conclave_archived_[0-9]+\$'),
+  (SELECT string_agg(substr(slot_name, 19), ' ') FROM pg_get_replication_slots() WHERE slot_name ~ '^conclave_archived_[0-9]+\$'),
   (SELECT count(DISTINCT (client_addr, application_name)) FILTER (WHERE sync_priority > 0) || '|' || count(*) FILTER (WHERE sync_priority = 0)
     FROM $LIVE_REPLICAS), ($LAST_REPLIES), ($EXEMPTIONS),
-  (SELECT count(*) || '|' || concat(translate(min(application_name), '|', ' ')) FROM pg_stat_replication WHERE sync_priority > 0 AND NOT $IS_STANDBY),
-  (SELECT count(*) FROM pg_replication_slots WHERE active AND slot_type = 'logical'),
-  CASE WHEN pg_is_in_recovery() THEN (SELECT received_tli FROM pg_stat_wal_receiver)
+  (SELECT count(*) || '|' || concat(translate(min((SELECT application_name FROM pg_stat_get_activity(sender.pid))), '|', ' ')) FROM pg_stat_get_wal_senders() sender
+    WHERE sync_priority > 0 AND NOT $IS_STANDBY),
+  (SELECT count(*) FROM pg_get_replication_slots() WHERE active AND slot_type = 'logical'),
+  CASE WHEN pg_is_in_recovery() THEN (pg_stat_get_wal_receiver()).received_tli
     ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int END,
   current_setting('wal_level'), current_setting('max_wal_senders')::int >= 2, current_setting('listen_addresses'), $REPLICA_NAME"
 read_details() {

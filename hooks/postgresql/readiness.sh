@@ -167,7 +167,7 @@ ask_all_servers() {
     commands+=("\\connect -reuse-previous=off 'host=$value_host port=$value_port ${options//\'/\'\'} $AS_RECEIVER'"
       'SHOW archive_mode' 'SHOW synchronous_standby_names')
   done
-  each=$(PGAPPNAME=conclave sql "$(print_reload_query)" "$READINESS_QUERY" "${commands[@]}" '\echo end' 2> /dev/null) || return 1
+  each=$(PGAPPNAME=conclave sql "${reload_query:-$(print_reload_query)}" "$READINESS_QUERY" "${commands[@]}" '\echo end' 2> /dev/null) || return 1
   mapfile -t lines <<< "$each"
   ((${#lines[@]} == 2 * ${#peers[@]} + 3)) || return 1
   reload_row=${lines[0]} row=${lines[1]}

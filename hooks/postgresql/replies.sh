@@ -6,10 +6,10 @@
 
 SILENCE_MAX_S=14
 REPLY_NAME="pid || '@' || extract(epoch FROM reply_time)"
-LAST_REPLIES="SELECT string_agg($REPLY_NAME, ' ' ORDER BY pid) FROM pg_stat_replication"
+LAST_REPLIES="SELECT string_agg($REPLY_NAME, ' ' ORDER BY pid) FROM pg_stat_get_wal_senders()"
 
 # A program that only stores the WAL replays nothing, and a subscriber has a logical slot. Neither can be promoted.
-IS_STANDBY="(replay_lsn IS NOT NULL AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE active_pid = pid AND slot_type = 'logical'))"
+IS_STANDBY="(replay_lsn IS NOT NULL AND NOT EXISTS (SELECT FROM pg_get_replication_slots() WHERE active_pid = pid AND slot_type = 'logical'))"
 
 # Put `old_replies` in the place of NO_REPLIES.
 NO_REPLIES="'{}'::text[]"
