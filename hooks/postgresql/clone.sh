@@ -160,7 +160,9 @@ retire_data() {
 }
 
 clone() {
-  local new=$state/clone former_system=${system:-} wal mappings=() clone_tablespaces=() clone_disks=() locations=()
+  # An earlier attempt may have moved the data away.
+  local former_system=${system:-$(run cat "$state/former-system" 2> /dev/null)}
+  local new=$state/clone wal mappings=() clone_tablespaces=() clone_disks=() locations=()
   check_movable
   run rm -rf "$new"
   is_empty "$data" || save_links

@@ -74,8 +74,8 @@ check_movable() {
   ! mountpoint -q "$data" || fail "$data is a mount point and cannot be moved aside; put data_directory one level below it"
 }
 
-# The entries of a data directory that PostgreSQL or the hooks make. All others belong to this host: settings, certificates, logs and links.
-MANAGED_FILES='base|global|PG_VERSION|pg_(commit_ts|dynshmem|logical|multixact|notify|replslot|serial|snapshots|stat|stat_tmp|subtrans|tblspc|twophase|wal|xact)'
+# The entries of a data directory that PostgreSQL, its storage extensions or the hooks make. All others belong to this host: settings, certificates, logs and links.
+MANAGED_FILES='base|global|PG_VERSION|pg_(commit_ts|dynshmem|logical|multixact|notify|replslot|serial|snapshots|stat|stat_tmp|subtrans|tblspc|tde|twophase|wal|xact)|orioledb_(data|undo)'
 MANAGED_FILES+='|(backup_label|backup_manifest|tablespace_map|postmaster|current_logfiles|core|promote|pgsql_tmp|\.s\.PGSQL)(\.[^/]*)?|[^/]*\.signal|conclave-[^/]*'
 
 # Notes where this host has its WAL and its tablespaces. A relative link would break while the directory has another name.
@@ -91,6 +91,7 @@ save_own_files() {
   local folder
   run rm -rf "$state/settings"
   run mkdir -p "$state"/{settings,logs}
+  write_file "$state/former-system" <<< "${system:-}"
   # The logs may be large, so they are moved instead of copied.
   folder=$(setting log_directory)
   folder=${folder#"$data"/}
@@ -111,7 +112,7 @@ install_data() {
   restore_own_files "$1"
   if [[ -d $state/logs ]]; then find_entries "$state/logs" -exec mv --backup=numbered -t "$1" {} +; fi
   run touch "$1/standby.signal"
-  run rm -f "$1/recovery.signal" "$state/has-led"
+  run rm -f "$1/recovery.signal" "$state"/{has-led,former-system}
   link_options "$1"
   run find "$1" -maxdepth 2 -type f,d -readable -exec sync {} +
   run mv -T "$1" "$data"

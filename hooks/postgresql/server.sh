@@ -222,7 +222,7 @@ check_may_lead() {
     ! has_data || fail "cannot read $data/global/pg_control"
     fail "$data has no database; it will be cloned from the leader"
   fi
-  [[ ! -e $data/conclave-catching-up ]] || fail "$data is a restored backup, which has not yet caught up; to let it lead without the later commits, delete $data/conclave-catching-up"
+  [[ ! -e $data/conclave-catching-up ]] || fail "$data is a restored backup, which has not yet caught up with the primary"
   if [[ -n $remembered ]]; then
     [[ $remembered == "$system" ]] ||
       fail "$data is not this election's database; if it should become that, delete $state/system-id"

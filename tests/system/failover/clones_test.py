@@ -6,6 +6,7 @@ import shutil
 from copies_test import SYNCHRONOUS
 from hooks_test import Hooks, recycle_wal, rows
 from readiness_test import WithCandidates
+from redis_rig import RedisRig
 from server import PROGRAMS, Server
 
 
@@ -53,6 +54,12 @@ class OwnFiles(Hooks):
     def test_a_clone_after_a_failed_rewind(self) -> None:
         old, new = self.diverge_with_own_files()
         self.assert_keeps_its_own(old, new, "the rewind has failed", **old.replace_program("pg_rewind", "echo need to copy; exit 1"))
+
+    def test_a_clone_that_is_repeated_after_a_failed_rewind(self) -> None:
+        old, new = self.diverge_with_own_files()
+        variables = old.replace_program("pg_rewind", "echo need to copy; exit 1")
+        self.assertIn("has failed", old.hook("on-follower", CONCLAVE_LEADER=new.value, PG_CLONE_COMMAND="false", **variables).stderr)
+        self.assert_keeps_its_own(old, new, "is empty")
 
     def test_a_new_server_inherits_only_the_settings_that_it_lacks(self) -> None:
         [leader], replica = self.group(1), Server(self, "b")
@@ -112,11 +119,24 @@ class Rebuilds(WithCandidates):
         ask_for_rebuild(replica)
         self.until("the monitor", lambda: self.lines(self.watcher, "follower", leader)[-1] == "check")
         self.refuses(replica, "check", "rebuild", CONCLAVE_ROLE="follower", CONCLAVE_LEADER=leader.value)
+        self.succeeds(replica, "check", CONCLAVE_ROLE="none")
+        self.assertIn("last-resort", replica.reports)
         self.follow(replica, leader)
         [saved] = replica.saved()
         self.watch(replica)
         self.expect("follower", leader, "warning note: keeps ")
         self.assertRegex("".join(self.reports), rf"keeps (\d+M) of saved data; .*: {saved} \(\1\)\n")
+
+
+class SavedDumps(RedisRig):
+    def test_a_saved_dump_is_a_note(self) -> None:
+        [master], former = self.site(1), self.former_master()
+        for server in master, former:
+            self.ask(server, "config", "set", "min-replicas-to-write", 0)
+            self.fill(server, 10)
+        [saved] = self.follow(former, master)
+        monitor = self.monitor(former)
+        self.until("the note", lambda: re.search(rf"warning note: keeps (\S+K) of saved data; .*: {saved} \(\1\)\n", self.round(monitor, "follower", master)))
 
 
 class Backups(Hooks):
