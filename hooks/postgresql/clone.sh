@@ -160,8 +160,6 @@ retire_data() {
 }
 
 clone() {
-  # An earlier attempt may have moved the data away.
-  local former_system=${system:-$(run cat "$state/former-system" 2> /dev/null)}
   local new=$state/clone wal mappings=() clone_tablespaces=() clone_disks=() locations=()
   check_movable
   run rm -rf "$new"
@@ -179,7 +177,7 @@ clone() {
     take_base_backup "$new"
   fi
   retire_data
-  merge_settings "$new" "$former_system"
+  merge_settings "$new" "$(run cat "$state/former-system" 2> /dev/null)"
   remember_system "$leader_system"
   install_tablespaces "$new"
   install_wal "$new"

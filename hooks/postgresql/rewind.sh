@@ -67,13 +67,11 @@ rewind() {
     -c wal_keep_size=1000GB template1 2>&1 < /dev/null) && run rm "$work/conclave-intact" && run sync "$work" && remove_own_files "$work" &&
     said=$(LC_ALL=C on_leader pg_rewind --progress --target-pgdata "$work" --source-server "$connection_options dbname=postgres" 2>&1) ||
     result=$?
+  ((result == 0)) || restore_own_files "$work"
   if ((result == 0)); then
     install_data "$work"
     say "is rewound to $fork"
-    return
-  fi
-  restore_own_files "$work"
-  if [[ $said != *'need to copy'* ]] && { ((result == 128 + 9 || result == 128 + 15)) || is_passing_error "$said"; }; then
+  elif [[ $said != *'need to copy'* ]] && { ((result == 128 + 9 || result == 128 + 15)) || is_passing_error "$said"; }; then
     # pg_rewind says how much it needs to copy before it changes the first file.
     note_intact "$fork"
     fail "cannot rewind yet: ${said##*$'\n'}"
