@@ -43,7 +43,6 @@ class KeyCache::Core final : public machine::Driver<Core> {
   // Calls `done` as soon as `outcome` returns a result for the state.
   template <class Outcome>
   void async_wait(AsyncOptions options, Handler<KeyView> done, Outcome outcome) {
-    if (!executor().runs_here()) return done(forked_child_error());
     machine::ChangeWait wait{.stop = std::move(options.stop), .deadline = options.deadline};
     // The Core owns the wait, so the wait can safely capture a raw `this`.
     wait.attempt = [this, outcome = std::move(outcome), done] {
@@ -170,6 +169,7 @@ Result<KeyView> KeyCache::next(const KeyView& seen, const std::stop_token& stop,
 }
 
 void KeyCache::async_next(KeyView seen, AsyncOptions options, Handler<KeyView> done) const {
+  if (!core_->executor().runs_here()) return done(forked_child_error());
   core_->async_wait(std::move(options), std::move(done),
                     [core = core_.get(), seen = std::move(seen)](const cache::State& state) {
                       return core->is_news(state, seen) ? std::optional(Result(state.view))
@@ -191,6 +191,7 @@ Result<KeyView> KeyCache::sync(const std::stop_token& stop, std::optional<Instan
 }
 
 void KeyCache::async_sync(AsyncOptions options, Handler<KeyView> done) const {
+  if (!core_->executor().runs_here()) return done(forked_child_error());
   core_->async_wait(std::move(options), std::move(done),
                     std::bind_back(&cache::State::sync_result, core_->begin_sync()));
 }
