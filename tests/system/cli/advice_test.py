@@ -60,7 +60,7 @@ class Advice(Rig):
             self.assertNotIn("hint", self.said(line, 0), line)
         self.script("dos.sh", "#!/bin/sh\r\n")
         self.assertNotIn("is taken as", self.said("lock ./dos.sh -- ./dos.sh", 127))
-        for name in "true", "/locks/deploy", "/tmp", "./no-such-file":
+        for name in "true", "/locks/deploy", "/tmp":
             self.says(f"lock {name}", f"{name}/")
             self.assertNotIn("hint", self.recent())
 

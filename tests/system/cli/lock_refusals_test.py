@@ -66,7 +66,8 @@ class Refusals(Rig):
         self.expect("conclave lock --list +once/job/lock && conclave lock a+b -- true", 0)
 
     def test_the_descriptor_of_a_script_for_flock_is_refused(self) -> None:
-        self.expect("conclave lock 9 9> file", 123, "NAME -- COMMAND")
+        for line in "9 9> file", "9 9< .", "./in-another-directory.sh":
+            self.expect(f"conclave lock {line}", 123, "NAME -- COMMAND")
         self.expect("conclave lock 9 -- true 9> file", 0)
 
     def test_an_inherited_pipe_does_not_forbid_its_number_as_a_name(self) -> None:

@@ -45,13 +45,13 @@ struct LockFlags {
   std::chrono::milliseconds request_timeout{};
 };
 
-// flock's users write a script, or the descriptor of a file, in the place of NAME. An inherited
-// pipe or socket, as under make or systemd, does not make its number such a descriptor.
+// flock's users write a script, or the descriptor of a file or directory, in the place of NAME. An
+// inherited pipe or socket, as under make or systemd, does not make its number such a descriptor.
 bool is_script_or_descriptor(const std::string& name) {
-  const bool is_number = parse_integer<int>(name).value_or(0) > 2;
+  if (parse_integer<int>(name).value_or(0) <= 2) return name.starts_with("./");
   std::error_code ignored;
-  return (is_number || name.starts_with("./")) &&
-         std::filesystem::is_regular_file(is_number ? "/dev/fd/" + name : name, ignored);
+  const auto status = std::filesystem::status("/dev/fd/" + name, ignored);
+  return is_regular_file(status) || is_directory(status);
 }
 
 Result<LockFlags> lock_flags(const Arguments& arguments) {
