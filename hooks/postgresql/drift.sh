@@ -3,6 +3,7 @@
 # only when its inputs change, or while it has a finding.
 
 UNTIL_CHANGED_S=86400
+FEW_DATABASES=10
 
 # A row for each database and user of each rule: a hash, the address if that is a single host, and the line. The values of options
 # are left out, because they can be secrets, or differ between machines.
@@ -49,18 +50,21 @@ test_rules() {
 }
 
 # The catalog has the version of each collation that has sorted the indexes, and the replicas have the primary's catalog.
-CHANGED_COLLATION="SELECT format('has version %s of %s in the database %I, whose indexes are sorted by version %s', actual, name, current_database(), noted)
-  FROM (SELECT 'the default collation', datcollversion, pg_database_collation_actual_version(oid) FROM pg_database WHERE datname = current_database()
-    UNION ALL SELECT format('the collation %I', collname), collversion, pg_collation_actual_version(oid) FROM pg_collation
-      WHERE oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass)) used (name, noted, actual) WHERE noted <> actual"
+CHANGED="'has version %s of %s in the database %I, whose indexes are sorted by version %s'"
+CHANGED_DEFAULTS="SELECT format($CHANGED, pg_database_collation_actual_version(oid), 'the default collation', datname, datcollversion)
+  FROM pg_database WHERE NOT datistemplate AND datcollversion <> pg_database_collation_actual_version(oid) ORDER BY datname LIMIT 1"
+CHANGED_COLLATION="SELECT format($CHANGED, actual, format('the collation %I', collname), current_database(), collversion)
+  FROM (SELECT *, pg_collation_actual_version(oid) AS actual FROM pg_collation
+    WHERE oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass) OFFSET 0) used WHERE collversion <> actual"
 # Each byte is encoded, so that no name can be taken for a command of psql.
 DATABASE_URIS="SELECT 'postgresql:///' || regexp_replace(encode(textsend(datname), 'hex'), '..', '%\\&', 'g') FROM pg_database
   WHERE datallowconn AND NOT datistemplate ORDER BY datname"
 
-# The libraries change only with a restart, and the catalog only with the position.
+# The libraries change only with a restart, and the catalog only with the position. Each database takes a login, so a server with
+# many databases ignores its position.
 test_collations() {
-  local each text='' inputs="$pid ${position:-}" commands=('\set ON_ERROR_STOP off')
-  ! is_postponed collations "$inputs" && each=$(sql "$DATABASE_URIS" 2> /dev/null) || return 0
+  local each text='' inputs="$pid ${position:-}" wait=$UNTIL_CHANGED_S commands=('\set ON_ERROR_STOP off' "$CHANGED_DEFAULTS")
+  ! is_postponed collations "$pid" && ! is_postponed collations "$inputs" && each=$(sql "$DATABASE_URIS" 2> /dev/null) || return 0
   for each in $each; do commands+=("\\connect -reuse-previous=on $each" "$CHANGED_COLLATION"); done
   each=$(PGAPPNAME=conclave sql "${commands[@]}" 2>&1) || true
   if [[ $'\n'$each =~ $'\n'(has\ version[^$'\n']*) ]]; then
@@ -68,5 +72,9 @@ test_collations() {
   elif [[ $each =~ initialized\ with\ LC_[A-Z]+\ (\"[^\"]*\") ]]; then
     text="lacks the locale ${BASH_REMATCH[1]} of a database; install that locale, and restart the server"
   fi
-  postpone collations "$inputs" '' "$UNTIL_CHANGED_S" "${text:+[collation] $text}"
+  if ((${#commands[@]} > 2 * FEW_DATABASES + 2)); then
+    inputs=$pid
+    [[ -z $text ]] || wait=$POSTPONEMENT_MAX_S
+  fi
+  postpone collations "$inputs" '' "$wait" "${text:+[collation] $text}"
 }
