@@ -108,7 +108,7 @@ class OnConclaved(Candidates):
     def test_a_candidate_without_copies_does_not_overtake_one_with_more_data(self) -> None:
         self.write(C, 1000)
         leader, _ = self.site()
-        flags = "--copies", 1, "--check-interval", "200ms", "--priority-from", 'cat "$CONCLAVE_VALUE"'
+        flags = "--copies", "1", "--check-interval", "200ms", "--priority-from", 'cat "$CONCLAVE_VALUE"'
         self.assertIn("needs the hooks priority-from and on-detach", self.ask("elect", "db", C, *flags).stderr)
         self.stand(C, *flags, "--on-detach", "true")
         self.serves("db-replica", B, C)

@@ -427,7 +427,7 @@ class Drift(WithCandidates):
         self.assertEqual(after("ALTER COLLATION old REFRESH VERSION"), "")
         of_database = "UPDATE pg_database SET {} WHERE datname = current_database()"
         self.assertIn(f'the default collation in the database "{name}"', after(of_database.format("datcollversion = '1.0'")))
-        self.assertIn('lacks the locale "xx_XX"', after(of_database.format("datcollate = 'xx_XX'")))
+        self.assertIn('lacks the locale "xx_XX"', after(of_database.format("datcollate = 'xx_XX', datcollversion = NULL")))
 
 
 class Logins(WithCandidates):
