@@ -487,6 +487,8 @@ Result<ElectAction> elect_action_of(const Arguments& arguments) {
   ElectAction found;
   for (const ElectAction& action : kElectActions) {
     if (!arguments.is_in_effect(action.flag)) continue;
+    // --listen prints the leader too, so the two flags together have one meaning.
+    if (found.flag == kElectListenFlag && action.flag == kLeaderFlag) continue;
     if (found.run != nullptr) {
       return usage_error(
           formatted("{} and {} exclude each other", dashed(found.flag), dashed(action.flag)));
