@@ -233,7 +233,7 @@ class OnConclaved(Folders):
         self.serves("db", B)
 
     def test_only_a_promoted_candidate_is_printed_as_the_leader(self) -> None:
-        self.start(BIN / "conclave", "--endpoints", self.endpoints, "elect", "db", "--listen", output="heard")
+        self.start(BIN / "conclave", "--endpoints", self.endpoints, "elect", "db", "--leader", "--listen", output="heard")
         self.touch(f"{A}.lead.hangs")
         self.touch(f"{A}.lead.fails")
         self.conclave("elect", "db", A, "--hooks", self.database())

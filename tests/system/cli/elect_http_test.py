@@ -105,6 +105,20 @@ class OnConclaved(Folders):
         self.sees(f"{A} lead begins", 2)
         self.assertEqual(self.status_of(A), 200)
 
+    def test_a_pause_does_not_hide_what_has_become_of_the_service(self) -> None:
+        folder = self.monitored()
+        for value, path in (A, "/primary"), (B, "/replica"):
+            self.campaign(value, "--hooks", folder, "--check-interval", "100ms", "--http", f"127.0.0.1:{self.ports[value]}")
+            self.passes(value, path)
+        self.do("elect", "db", "--pause")
+        for lines, of_leader, of_follower in (("acts-as follower", [503, 503, 200], [503, 200, 200]),
+                                              ("acts-as leader", [200, 503, 200], [503, 503, 200]),
+                                              ("acts-as none\nfact state stopped", [503] * 3, [503] * 3)):
+            for value, wanted in (A, of_leader), (B, of_follower):
+                self.write(f"{value}.answer", f"{lines}\nok 5\n")
+                self.until(f"{value} {lines}", lambda: [self.status_of(value, path) for path in ("/primary", "/replica", "/health")] == wanted)
+        self.until("the table", lambda: self.output("elect", "db", "--table").count("stopped") == 2)
+
     def test_the_roles_pass_in_failsafe_mode(self) -> None:
         for value, path in (A, "/primary"), (B, "/replica"):
             self.serving(value, "--failsafe", f"127.0.0.1:{self.port()}")

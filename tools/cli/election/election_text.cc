@@ -114,6 +114,7 @@ std::pair<const char*, const char*> role_and_state(const ElectionStatus& status,
   if (one.follow_fails) return {role, "cannot follow"};
   if (one.follow_runs) return {role, "joining"};
   if (reason == election::Reason::unhealthy) return {role, "unhealthy"};
+  if (std::ranges::contains(one.facts, "state stopped")) return {role, "stopped"};
   if (!follows) return {role, leads ? "running" : is_first ? "elected" : "waiting"};
   if (one.cannot_reach_leader) return {role, "disconnected"};
   return {role, one.in_sync ? "following" : "out of sync"};
@@ -170,6 +171,7 @@ std::string election_table(const ElectionStatus& status) {
     for (const std::string& fact : one.facts) facts.insert(fact.substr(0, fact.find(' ')));
     unit = std::max(unit, one.position_unit);
   }
+  facts.erase("state");  // role_and_state() shows it
   const bool has_lag = std::ranges::any_of(all, [](const auto& one) { return !!one.position; });
   Rows rows = {{"ELECTION", "HOST", "VALUE", "ROLE", "STATE", has_lag ? "LAG" : ""}};
   for (const std::string& name : facts) rows[0].push_back(printable(absl::AsciiStrToUpper(name)));

@@ -57,6 +57,8 @@ bool HookReport::add_line(std::string_view line) {
     watched_pid = std::max(parse_integer<pid_t>(text).value_or(0), 0);
   } else if (word == "fact") {
     add_if_new(facts, text, kFactsMax);
+  } else if (word == "acts-as") {
+    acts_as = text;
   } else if (word == "position-unit") {
     position_unit = text;
   } else if (word == "replay-lag") {
@@ -76,6 +78,7 @@ bool HookReport::add_line(std::string_view line) {
 void HookReport::add(const HookReport& other) {
   for (const std::string& text : other.warnings) add_if_new(warnings, text, kWarningsMax);
   for (const std::string& text : other.facts) add_if_new(facts, text, kFactsMax);
+  if (acts_as.empty()) acts_as = other.acts_as;
   if (position_unit.empty()) position_unit = other.position_unit;
   cannot_reach_leader = cannot_reach_leader || other.cannot_reach_leader;
   has_progress = has_progress || other.has_progress;

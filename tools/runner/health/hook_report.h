@@ -33,6 +33,7 @@ struct HookReport {
   pid_t watched_pid = 0;     // the service's main process, or 0 if the hook did not report it
   std::vector<std::string> facts{};
   std::string position_unit{};
+  std::string acts_as{};  // "leader", "follower" or "none"; empty if not reported
   // The remaining fields describe the replication position that the hook prints on stdout.
   std::string history{};
   bool is_own_history = false;

@@ -422,7 +422,15 @@ class HookPolicy final : public ElectionPolicy, CandidacyPort {
   // A guardian that demotes on its own reports that first, so pass its reports on before asking.
   void on_request(const election::TellServing& respond) {
     attend_hooks();
-    ask_serving(respond);
+    // A check without a role, as in a pause, may pass for a stopped service or for either role.
+    const bool has_role = candidacy_.health().expectation().role != std::string_view("none");
+    if (has_role || acts_as_.empty()) return ask_serving(respond);
+    ask_serving([respond, acts_as = acts_as_](election::Serving serving) {
+      serving.is_healthy &= acts_as != "none";
+      serving.leads &= acts_as == "leader";
+      serving.follows &= acts_as == "follower";
+      respond(serving);
+    });
   }
   void on_waiting(const std::string& /*key*/) {
     if (!std::exchange(told_waiting_, true)) tell("waiting for " + what_);
@@ -528,6 +536,7 @@ class HookPolicy final : public ElectionPolicy, CandidacyPort {
     return checks_.value();
   }
   void on_check(std::uint64_t serial, const HookReport& report) {
+    acts_as_ = report.acts_as;
     const bool counts_crash = candidacy_.health().counts_crash_at_once(
         {.is_fall_given = request_.is_fall_given,
          .wanted_copies = *request_.copies,
@@ -573,6 +582,7 @@ class HookPolicy final : public ElectionPolicy, CandidacyPort {
                         .rise = request_.check.pace.rise,
                         .fall = request_.check.pace.fall}};
   ServiceReporter reporter_{request_, core_, processes_.watches};
+  std::string acts_as_;  // from the latest round of checks
   bool told_waiting_ = false;
   std::shared_ptr<session::Claim> turn_;  // from the order to lead until the demotion
   Leader leader_;                         // this candidate in its latest term
