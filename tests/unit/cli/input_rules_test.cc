@@ -105,7 +105,8 @@ TEST_F(InputRulesTest, AnOperandThatLooksLikeAnActionGetsAHint) {
               ElementsAre("\"list\" is taken as an operand, so this command joins a queue; you may "
                           "mean --list"));
   EXPECT_THAT(hints({"elect", "db", "status"}), ElementsAre(testing::EndsWith("mean --status")));
-  EXPECT_THAT(hints({"elect", "pause", "db"}), ElementsAre(testing::EndsWith("mean --pause")));
+  EXPECT_THAT(hints({"elect", "pause", "db", "--ttl", "10s"}),
+              ElementsAre(testing::EndsWith("mean --pause")));
   EXPECT_THAT(hints({"elect", "db", "step-down"}), ElementsAre(testing::EndsWith("--step-down")));
   EXPECT_THAT(hints({"semaphore", "list"}), ElementsAre(testing::EndsWith("mean --list")));
   for (const Line& meant : {Line{"lock", "list", "--", "true"},

@@ -17,9 +17,12 @@ namespace {
 // Without COMMAND, `elect db pause` or `elect db ./serve` becomes the leader, and does nothing.
 void add_misplaced_operands(const Arguments& arguments, std::vector<std::string>& hints) {
   const Verb& verb = *arguments.verb;
-  const auto is_given = [&arguments](const Flag& flag) { return arguments.is_in_effect(flag); };
-  if (!verb.holds_turn || !arguments.command.empty() || std::ranges::any_of(verb.flags, is_given))
-    return;
+  // A user who gives a less common flag has probably read the help.
+  const auto shows_intent = [&arguments](const Flag& flag) {
+    return arguments.is_in_effect(flag) && flag != kTtlFlag && flag != kTimeoutFlag;
+  };
+  if (!verb.holds_turn || !arguments.command.empty()) return;
+  if (std::ranges::any_of(verb.flags, shows_intent)) return;
   for (const std::string& word : arguments.operands) {
     const auto flag = std::ranges::find(verb.flags, word, &Flag::name);
     // --list and --status are aliases, of which a verb's table has only one.

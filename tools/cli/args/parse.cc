@@ -558,7 +558,7 @@ class Parser {
   Result<void> check_format() const {
     if (!arguments_.takes(kTimeoutFlag) || !is_flag(arguments_.origin(kWriteOutFlag))) return {};
     const Result<PrintOptions> known = with_format(arguments_.get(kWriteOutFlag), {});
-    return known ? Result<void>() : wrong(known.error().message);
+    return known ? Result<void>() : wrong(known.error().message + "; --timeout limits a wait");
   }
 
   // Picks one source for the password. The command line takes precedence over the environment.
