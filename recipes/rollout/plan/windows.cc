@@ -316,6 +316,11 @@ std::vector<std::string> Windows::warnings(const std::vector<std::string>& windo
     // 9:00-5:00 would open the window for 20 hours.
     if (window.to_minute > kMinutesOfDay && window.from_minute < 13 * 60)
       add("window", text, "closes on the next day, because its times are read on a 24-hour clock");
+    const std::string lower = lower_cased(text);
+    if (lower.contains("etc/gmt+") || lower.contains("etc/gmt-"))
+      add("window", text, "has a zone of Etc/, where GMT+2 means two hours behind UTC");
+    if (window.weeks[kLastWeek] && window.weeks.count() > 1 && !text.contains(','))
+      add("window", text, "opens in each week that it names, so 'second last' is second and last");
     if (has_other_zone && !window.names_zone) add("window", text, in_utc);
   }
   for (const auto& [text, days] : std::views::zip(blackouts, closed)) {

@@ -21,7 +21,7 @@ class Windows {
                                const std::vector<std::string>& blackouts,
                                std::string_view local_zone = {});
   // Returns a warning for each valid window or blackout that probably covers other hours than the
-  // operator meant: it lacks a time zone, or seems to use a 12-hour clock.
+  // operator meant, such as a window that lacks a time zone or seems to use a 12-hour clock.
   static std::vector<std::string> warnings(const std::vector<std::string>& windows,
                                            const std::vector<std::string>& blackouts);
   // Fails if parse() would fail, or if a window never opens after `now_ms`.

@@ -34,7 +34,7 @@ TEST(HostsFile, IsReadAsPeopleAndSpreadsheetsSaveIt) {
            "sep=;\rHost Name;Zone;\rweb1;a;\rweb2\rweb3 ; a # new; fast\r",
            ("Zone,Note,ID,Hostname\na,\"two\nlines, \"\"x\"\"\",1,web1\n,see # "
             "5,2,web2\na,,3,web3\n"),
-           "\"host\",\"zone\"\n\"# a, b\",\n\"web1\",\"a\"\nhost,zone\nweb2\xc2\xa0,\"\"\nweb3,a\n",
+           "\"host\",\"zone\"\n\"# a, b\",\n\"web1\",\"a\"\nHost,Zone\nweb2\xc2\xa0,\"\"\nweb3,a\n",
            "host\tnote\tzone\nweb1\t\ta\nweb2\tis old\nweb3\t\ta\n",
            "HOST  ZONE\nweb1  a\nweb2\nweb3  a\n", utf16}) {
     EXPECT_EQ(hosts_read_from(bytes), "web1/a web2/ web3/a") << bytes;
@@ -53,12 +53,15 @@ TEST(HostsFile, WarnsOfARowThatIsUnlikeTheOthers) {
            {"Our servers\nweb1\nweb2\n", "line 1: 'Our' is read as a host"},
            {"host,zone\nweb1,a\nweb2,\n", "line 3: 'web2' has no zone"},
            {"host,zone,cores\nw1,a,8\nw2,a,8\nTotal,,16\n", "line 4: 'Total' is read as a host"},
+           {"host,zone\nalpha,a\nSubtotal,1\nbeta,b\n", "line 3: 'Subtotal' is read as a host"},
+           {"w1,w2\nw3,w4\n", "line 1: 'w2' looks like a host"},
            {"DNSHostName\nweb1\n", "line 1: 'DNSHostName' is read as a host"},
            {"host,zone\nweb1,a\nTotal,1\n", "line 3: 'Total' is read as a host"}}) {
     EXPECT_THAT(parse_hosts_file(bytes).value().warning, testing::StartsWith(warning));
   }
   for (const char* bytes : {"web1,a\nweb2,b\n", "alpha east\nbeta west\n", "db east\nweb1 east\n",
-                            "host\ndb\nweb1\n", "web1\ndb\n", "web1 a\ndb b\n", "web1 1\ndb 1\n"}) {
+                            "host\ndb\nweb1\n", "web1\ndb\n", "bastion\nweb1\n",
+                            "db1 1\ndb2 1\nbackup 2\n", "web1 a\ndb b\n", "web1 1\ndb 1\n"}) {
     EXPECT_EQ(parse_hosts_file(bytes).value().warning, "") << bytes;
   }
 }
@@ -70,6 +73,7 @@ TEST(HostsFile, RefusesTwoSpellingsOfAZone) {
   for (const auto& [one, other] : {std::pair("east", "east."),
                                    {"rack-01", "Rack 1"},
                                    {"rack1", "RACK_1"},
+                                   {"Z\u00fcrich", "Zu\u0308rich"},
                                    {"rack 1", "rack\u00a01"},
                                    {"K\u00d6LN", "K\u00f6ln"}}) {
     EXPECT_THAT(read(one, other), testing::ContainsRegex("^line 3: .* another spelling .* line 2"));
@@ -77,6 +81,9 @@ TEST(HostsFile, RefusesTwoSpellingsOfAZone) {
   for (const auto& [one, other] : {std::pair("1-11", "11-1"),
                                    {"rack-1", "rack-10"},
                                    {"0", "1"},
+                                   {"A", "A+"},
+                                   {"Zu\u0308rich", "Ko\u0308ln"},
+                                   {"\u00c4", "\u00d6"},
                                    {"Z\u00fcrich", "Zurich"},
                                    {"\u6771", "\u897f"}}) {
     EXPECT_EQ(read(one, other), std::string("a/") + one + " b/" + other);

@@ -783,6 +783,8 @@ TEST(RolloutWindows, SayHowADoubtfulTextIsRead) {
     return all;
   };
   EXPECT_TRUE(warnings({"9:00-5:00 UTC"}).contains("24-hour clock"));
+  EXPECT_TRUE(warnings({"02:00-05:00 Etc/GMT+2"}).contains("behind UTC"));
+  EXPECT_TRUE(warnings({"second last Fri 02:00-05:00 UTC"}).contains("second and last"));
   EXPECT_EQ(warnings({"Mon 02:00-05:00 Europe/Berlin", "Tue 02:00-05:00"}),
             "the window 'Tue 02:00-05:00' names no time zone, so it is read in UTC");
   EXPECT_EQ(warnings({}, {"2026-12-24", "2026-12-31 Asia/Tokyo"}),

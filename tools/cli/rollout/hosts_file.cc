@@ -237,17 +237,21 @@ Result<HostsFile::Host, std::string> host_in_row(const HostCells& cells,
   return host;
 }
 
-// Returns a zone's letters and numbers, so that "rack-1", "Rack 1" and "RACK_01" are equal.
-std::wstring zone_without_spelling(const std::string& zone) {
+// Returns a zone's letters and numbers, so that "rack-1", "Rack 1" and "RACK_01" are equal. With
+// `hides_accents`, all accented letters are equal too, whether the accent is a character or not.
+std::wstring zone_without_spelling(const std::string& zone, bool hides_accents) {
   static const locale_t unicode = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
   static const locale_t locale = unicode ? unicode : ::newlocale(LC_CTYPE_MASK, "C", nullptr);
   std::wstring plain;
   bool is_in_number = false;
-  for (const wint_t c : std::filesystem::path(zone).wstring()) {
+  for (wint_t c : std::filesystem::path(zone).wstring()) {
+    const bool is_accent = c >= 0x300 && c < 0x370;
+    if (is_accent && !plain.empty()) plain.pop_back();
+    if (is_accent || (hides_accents && c >= 0xc0 && c < 0x250)) c = 0xe9;
     const bool is_digit = c >= '0' && c <= '9';
     // The mark keeps "1-11" apart from "11-1".
     if (!std::exchange(is_in_number, is_digit) && is_digit) plain += '-';
-    if (::iswpunct_l(c, locale) != 0 || ::iswspace_l(c, locale) != 0) continue;
+    if ((::iswpunct_l(c, locale) != 0 && c != '+') || ::iswspace_l(c, locale) != 0) continue;
     if (c != '0' || !plain.ends_with('-')) plain += static_cast<wchar_t>(::towlower_l(c, locale));
   }
   return plain;
@@ -255,10 +259,14 @@ std::wstring zone_without_spelling(const std::string& zone) {
 
 // Two spellings of one zone would let two of its hosts upgrade at once under --zone-limit 1.
 Result<void> check_zones(const HostsFile& file, const std::vector<std::size_t>& lines) {
+  // In UTF-8, the usual separate accents, which macOS writes, begin with this byte.
+  const bool has_accents = std::ranges::any_of(
+      file.hosts, [](const HostsFile::Host& host) { return host.zone.contains('\xcc'); });
   std::map<std::wstring, std::size_t> first_hosts;
   for (const auto& [i, host] : std::views::enumerate(file.hosts)) {
     if (host.zone.empty()) continue;
-    const auto [name, first] = *first_hosts.emplace(zone_without_spelling(host.zone), i).first;
+    const auto [name, first] =
+        *first_hosts.emplace(zone_without_spelling(host.zone, has_accents), i).first;
     if (!name.empty() && host.zone == file.hosts[first].zone) continue;
     const std::string why = name.empty()
                                 ? "has no letter or digit; name the zone, or leave it out"
@@ -305,24 +313,35 @@ void judge_empty_cell(HostsFile& file, const std::string& remark) {
   (repeats || empty == 1 || come_last ? file.warning : file.doubt_about_zones) = remark;
 }
 
-// A title, a header with other names, or a total would be read as a host that never asks. Such a
-// row begins with a plain word, and is the first row, or a last row without a zone's name. Returns
-// a warning for it, if no other host's name is a plain word, and no other host has its zone.
+// Returns a warning for the first row that is unlike the others, because a title, a header with
+// other names or a total would be read as a host, and a second host in a row as a zone.
 std::string warning_about_odd_row(const std::vector<HostsFile::Host>& hosts,
                                   const std::vector<std::size_t>& lines, bool has_header) {
-  const auto is_word = [](const HostsFile::Host& host) {
-    return host.id.find_first_of("0123456789.:") == std::string::npos;
+  const auto stem = [](const std::string& id) {
+    return id.substr(0, id.find_first_of("0123456789.:"));
   };
-  if (hosts.size() < 2 || std::ranges::count_if(hosts, is_word) != 1) return "";
-  const bool is_top = !has_header && is_word(hosts.front());
-  const HostsFile::Host& odd = is_top ? hosts.front() : hosts.back();
-  const bool lacks_zone = has_header && odd.zone.empty() && !hosts.front().zone.empty();
-  if (!is_top && !(is_word(odd) && (lacks_zone || parse_integer<int>(odd.zone)))) return "";
-  if (!odd.zone.empty() && std::ranges::count(hosts, odd.zone, &HostsFile::Host::zone) > 1)
-    return "";
-  return at_hosts_line(
-      is_top ? lines.front() : lines.back(),
-      shown_cell(odd.id) + " is read as a host; if it is none, begin this line with #");
+  const auto is_word = [&](const HostsFile::Host& host) { return stem(host.id) == host.id; };
+  const auto is_number = [](const std::string& zone) {
+    return parse_integer<int>(zone).has_value();
+  };
+  const HostsFile::Host& first = hosts.front();
+  const bool has_one_word = hosts.size() > 1 && std::ranges::count_if(hosts, is_word) == 1;
+  const bool is_title =
+      !has_header && has_one_word &&
+      (first.zone.empty() ? first.id != lower_cased(first.id)
+                          : std::ranges::count(hosts, first.zone, &HostsFile::Host::zone) == 1);
+  for (const auto& [host, line] : std::views::zip(hosts, lines)) {
+    const bool is_total = host.zone.empty() ? has_header && has_one_word &&
+                                                  &host == &hosts.back() && !first.zone.empty()
+                                            : is_number(host.zone) && !is_number(first.zone);
+    if (is_word(host) && (is_total || (is_title && &host == &first)))
+      return at_hosts_line(
+          line, shown_cell(host.id) + " is read as a host; if it is none, begin this line with #");
+    if (!has_header && stem(host.zone) != host.zone && stem(host.zone) == stem(host.id))
+      return at_hosts_line(line,
+                           shown_cell(host.zone) + " looks like a host, but is read as a zone");
+  }
+  return "";
 }
 
 }  // namespace
@@ -358,7 +377,8 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
     const std::string_view row = before.substr(0, before.size() - text.size());
     next_line += static_cast<std::size_t>(std::ranges::count(row, '\n'));
     // Concatenated files repeat the header.
-    if (cells->empty() || *cells == layout->header) continue;
+    if (cells->empty() || std::ranges::equal(*cells, layout->header, {}, lower_cased, lower_cased))
+      continue;
     if (!has_header && lines.empty() && !columns_headed(*cells, kOtherHeadings).empty()) {
       return wrong_hosts_line(line,
                               "this line looks like a header; name its columns host and zone, or "
