@@ -59,6 +59,7 @@ case "$what" in
     packages+=(postgresql pgbackrest iputils-arping) # for the hooks that we ship
     packages+=(nftables python3-psycopg2 python3-redis python3-urllib3) # for the chaos test
     optional+=(python3-etcd3gw) # for the manual
+    packages+=(libutf8proc-dev) # for building release 0.11
     packages+=(shellcheck) # for the test of scripts/lint.sh
     command -v node >/dev/null || optional+=(nodejs)
     optional+=(chromium chromium-driver fonts-inter) # for the console
@@ -89,6 +90,7 @@ case "$what" in
     peers=()
     ;;
   bench)
+    packages+=(libutf8proc-dev) # for building release 0.11
     packages+=(nghttp2-client)
     wants_current_etcd=true
     ;;

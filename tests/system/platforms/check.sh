@@ -69,7 +69,7 @@ check_current() {
   scripts/setup.sh peers
   [ -x "$prefix/bin/clang++" ] || micromamba create -y -q -p "$prefix" -c conda-forge clangxx cmake pkg-config \
     'libstdcxx-devel_linux-64>=16' 'sysroot_linux-64>=2.34' libgrpc libprotobuf libboost-devel lmdb openssl libxcrypt libnghttp2 jemalloc \
-    nlohmann_json yaml-cpp zlib gtest gmock
+    nlohmann_json yaml-cpp zlib gtest gmock libutf8proc  # the last is for building release 0.11
   # conda-forge lacks these three. They get a prefix of their own, so that no other header of Debian is seen.
   if [ ! -e "$debian/usr/lib/libldns.a" ]; then
     mkdir -p "$debian"
