@@ -80,16 +80,27 @@ take_base_backup() {
   fail "cannot clone $CONCLAVE_LEADER: ${cause:-pg_basebackup was interrupted}"
 }
 
+# Removes an unfinished clone, and what PG_CLONE_COMMAND has written into directories for tablespaces that were empty.
+discard_clone() {
+  local location
+  if [[ -d $state/clone && -e $state/were-empty ]]; then
+    while IFS= read -r location; do [[ -z $location ]] || run rm -rf "$location/PG_$version"_*; done < "$state/were-empty"
+  fi
+  run rm -rf "$state"/{were-empty,clone}
+}
+
+print_system_of() { local data=$1 && has_data && read_control && echo "$system"; }
+
 # Lets the operator's command fill the directory $1. Its output may have secrets, so that goes only to the log.
 restore_backup() {
-  local cause='' found location were_empty=()
+  local cause='' found location free_kb
   # The command writes tablespaces to their final places.
   if [[ -n $(tablespaces_of "$data") ]]; then retire_data; fi
-  for location in "${locations[@]}"; do if is_empty "$location"; then were_empty+=("$location"); fi; done
+  for location in "${locations[@]}"; do if is_empty "$location"; then echo "$location"; fi; done | write_file "$state/were-empty"
   run mkdir "$1"
   if ! while_filling "$1" run env PGDATA="$1" sh -c "$PG_CLONE_COMMAND"; then
     cause="has failed; see conclave's log"
-  elif ! found=$(data=$1 && has_data && read_control && echo "$system"); then
+  elif ! found=$(print_system_of "$1"); then
     cause="has left no database in the directory that it gets as PGDATA"
   elif [[ $found != "$leader_system" ]]; then
     cause="has restored a backup of another database"
@@ -98,8 +109,10 @@ restore_backup() {
     cause="has left files that cannot be synced; see conclave's log"
   fi
   if [[ -n $cause ]]; then
-    for location in "${were_empty[@]}"; do run rm -rf "$location/PG_$version"_*; done
-    run rm -rf "$1"
+    free_kb=$(room_for_clone_kb)
+    discard_clone
+    # The command has filled the disk, so the next attempt needs more room than this one had.
+    if ((free_kb < 32768)); then write_file "$state/clone-size" <<< $(($(room_for_clone_kb) * 11 / 10 + 1)); fi
     fail "cannot clone $CONCLAVE_LEADER: PG_CLONE_COMMAND $cause"
   fi
   # The backup lacks commits that this host may have confirmed. Until on-follower removes this file, the server has no position, and cannot lead.
@@ -139,7 +152,7 @@ merge_settings() {
 # Sets `wal` to the directory that this host's pg_wal links to, if there is one.
 find_wal_directory() {
   ! mountpoint -q "$data/pg_wal" || [[ -L $data/pg_wal ]] || fail "$data/pg_wal is a mount point; mount that disk elsewhere, and make pg_wal a link"
-  wal=$(readlink "$state/links/pg_wal") && [[ $wal != "$data"/* ]] || { wal= && return; }
+  if ! wal=$(readlink "$state/links/pg_wal") || [[ $wal == "$data"/* ]]; then wal= && return; fi
   run test -d "$wal" -a -w "$wal" || fail "has its pg_wal in $wal; mount or create that directory for $owner"
   [[ $data/pg_wal -ef $wal || -z $(find_entries "$wal" -print -quit) ]] || fail "has its pg_wal in $wal, whose files may be another server's; move them away"
 }
@@ -162,17 +175,17 @@ retire_data() {
 clone() {
   local new=$state/clone wal mappings=() clone_tablespaces=() clone_disks=() locations=()
   check_movable
-  run rm -rf "$new"
+  discard_clone
   is_empty "$data" || save_links
   find_wal_directory
   map_tablespaces
   # A replica that still streams would confirm commits that its clone lacks.
   if [[ -e $state/rebuild ]]; then stop_server; identify_leader; fi
+  check_room
   if [[ -n ${PG_CLONE_COMMAND:-} ]]; then
     say "clones $CONCLAVE_LEADER with PG_CLONE_COMMAND, because $1"
     restore_backup "$new"
   else
-    check_room
     say "clones $CONCLAVE_LEADER, because $1"
     take_base_backup "$new"
   fi
@@ -182,5 +195,5 @@ clone() {
   install_tablespaces "$new"
   install_wal "$new"
   install_data "$new"
-  run rm -f "$state"/{clone-size,rebuild}
+  run rm -f "$state"/{clone-size,rebuild,were-empty}
 }

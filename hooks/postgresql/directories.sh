@@ -43,7 +43,7 @@ move_aside() {
   if [[ -L $1/pg_wal && -d $1/pg_wal ]]; then
     wal=$(realpath "$1/pg_wal")
     run rm -rf "$1/conclave-wal"
-    run mkdir "$1/conclave-wal" && while_filling "$1/conclave-wal" copy_entries "$wal" "$1/conclave-wal" ||
+    { run mkdir "$1/conclave-wal" && while_filling "$1/conclave-wal" copy_entries "$wal" "$1/conclave-wal"; } ||
       { run rm -rf "$1/conclave-wal"; fail "cannot keep a copy of $wal; free some space beside $data"; }
   fi
   printf -v suffix '.saved-%(%Y%m%d-%H%M%S)T' -1
@@ -98,6 +98,7 @@ save_own_files() {
   if [[ $folder =~ ^[^/.]+$ && ! $folder =~ ^($MANAGED_FILES)$ && -d $data/$folder && ! -e $state/logs/$folder ]]; then run mv "$data/$folder" "$state/logs"; fi
   find_entries "$data" -regextype egrep \( -type l -name pg_stat_tmp -o ! -regex ".*/($MANAGED_FILES)" \( -type l -o -type f,d -readable \) \) \
     -exec cp -a -t "$state/settings" {} +
+  run find "$state/settings" -type f,d -exec sync "$state" {} +
 }
 
 # Removes the entries of the directory $1 for which this host has saved its own.

@@ -261,6 +261,9 @@ list_warnings() {
   if [[ -n ${settings_error:-} ]]; then
     "$@" "warning $settings_error; correct that, or the server may ignore a reload and fail to start [bad_settings]"
   fi
+  if [[ $role == leader && -e $state/rebuild ]]; then
+    "$@" "warning [rebuild_asked] would be cloned after its term; delete $state/rebuild unless you want that"
+  fi
   for text in "${obstacles[@]}"; do "$@" "warning $text"; done
   for note in "$state"/{left-out,lost-slots,archive-gap,archive-doubt-*}; do
     # Root would follow a link, and publish the first line of any file.
