@@ -13,20 +13,21 @@ is_started_backup() {
     run grep -qsx "START TIMELINE: $((16#$(basename "$file" .history)))" "$label" && [[ -n $remembered || -n $(find "$label" -ctime -1) ]]
 }
 
-# A plain copy of the files has no label, but was created after this server's last promotion. A promotion by hand is harmless.
+# A plain copy of the files has no label, but was created after this server's last promotion. A copy that has not been started is
+# harmless, and so is a promotion by hand.
 is_copied_directory() {
   local file note=$state/promoted
   # Release 0.11 has left only has-led, which is also rewritten later in a term.
   [[ -e $note ]] || note=$state/has-led
-  [[ -n $remembered ]] && starts_as_primary && find_last_history && [[ ! $file -nt $data/postmaster.opts ]] &&
+  [[ -n $remembered ]] && starts_as_primary && is_running && find_last_history && [[ ! $file -nt $data/postmaster.opts ]] &&
     (($(stat -c %W "$data/global/pg_control") > $(stat -c %Y "$note" 2> /dev/null || echo -1)))
 }
 
 has_replicas() { is_running && [[ $(sql "SELECT count(replay_lsn) > 0 FROM pg_stat_replication" 2> /dev/null) == t ]]; }
 
-# If replicas stream from the server, it has only been moved to another disk, or its site began with a backup.
+# If replicas stream from the server, it has only been moved to another disk, or its site began with a backup. They reconnect every 5 s.
 is_restored_in_place() {
-  if is_started_backup; then [[ -n $remembered ]] || ! has_replicas; else is_copied_directory && ! has_replicas; fi
+  if is_started_backup; then [[ -n $remembered ]] || ! has_replicas; else is_copied_directory && ! within 12000 has_replicas; fi
 }
 
 # A standby that has lost standby.signal has written nothing until it is started again.
