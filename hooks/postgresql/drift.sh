@@ -36,8 +36,8 @@ test_rules() {
   if is_postponed "refused-$test" '' || ! theirs=$(ask_leader "$RULES" 2>&1); then
     ! is_passing_error "${theirs:-}" || return 0
     [[ -z ${theirs:-} ]] || postpone_success "refused-$test" ''
-    [[ $is_standby == f ]] || finding 0 "note: cannot compare its pg_hba.conf with the primary's; make $PGUSER a superuser with" \
-      "access to the database postgres [rules_not_compared]"
+    finding 0 "note: cannot compare pg_hba.conf with another server's; make $PGUSER a superuser with access to the database postgres" \
+      "on every server [rules_not_compared]"
     return 0
   fi
   own=$(sql "$RULES" 2> /dev/null) || return 0

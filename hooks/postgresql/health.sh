@@ -248,6 +248,7 @@ list_warnings() {
   if ((${CONCLAVE_HOOK_PROTOCOL:-0} >= 3)); then
     "$@" "position-unit bytes"
     [[ -z ${own_timeline:-} ]] || "$@" "fact timeline $own_timeline"
+    case $role:${in_recovery:-} in none:t) "$@" "acts-as follower" ;; none:f) "$@" "acts-as leader" ;; esac
   fi
   if [[ -n ${idle_slots:-} ]]; then
     "$@" "warning unused replication slots keep WAL on this server: $idle_slots; drop them with pg_drop_replication_slot() [idle_slots]"

@@ -145,7 +145,10 @@ examine() {
   problem="is loading its data"
   # While it loads, Redis answers only between two parts of its file.
   [[ ${ours[loading]} == 0 ]] || { report progress && return 1; }
-  if ((${CONCLAVE_HOOK_PROTOCOL:-0} >= 3)); then report position-unit bytes; fi
+  if ((${CONCLAVE_HOOK_PROTOCOL:-0} >= 3)); then
+    report position-unit bytes
+    case ${CONCLAVE_ROLE:-none}:${ours[role]} in none:master) report acts-as leader ;; none:*) report acts-as follower ;; esac
+  fi
   report_refused_writes
   case ${CONCLAVE_ROLE:-none} in
     leader) examine_leader; return ;;

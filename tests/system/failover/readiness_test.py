@@ -155,6 +155,12 @@ class Readiness(WithCandidates):
             server.environment["CONCLAVE_HOOK_PROTOCOL"] = "3"
             self.assertIn("position-unit bytes\nfact timeline 2", self.warnings(server, new))
             self.assertIn("fact timeline 2", self.lines(self.monitor(server), role, new))
+            self.assertIn(f"acts-as {role}", self.lines(self.monitor(server), "none", new))
+        old.stop()
+        self.succeeds(old, "check", CONCLAVE_ROLE="none")
+        self.assertIn("acts-as none", old.reports)
+        (new.folder / "data.conclave/rebuild").touch()
+        self.assertIn("[rebuild_asked]", self.warnings(new, new))
 
     def test_a_kept_answer_hides_no_write(self) -> None:
         leader, replica = self.group(2, SYNCHRONOUS)
