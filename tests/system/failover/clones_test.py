@@ -177,7 +177,12 @@ class Backups(Hooks):
         leader = self.back_up("a")
         recycle_wal(leader)
         replica = self.new_replica(self.command("a"))
+        # An interrupted restore has left a part of a tablespace.
+        notes, left = replica.folder / "data.conclave", replica.folder / f"space/PG_{replica.version()}_1"
+        replica.as_owner("mkdir", "-p", notes / "clone", left)
+        (notes / "were-empty").write_text(f"{left.parent}\n")
         self.assertIn("with PG_CLONE_COMMAND", self.follow(replica, leader))
+        self.assertFalse(left.exists())
         self.assertEqual(rows(replica), ["10", "11", "12"])
         self.hand_over(leader, replica)
         self.assertNotIn("clones", self.follow(leader, replica))
