@@ -44,6 +44,9 @@ Result<Endpoint> parse_endpoint(const std::string& text) {
   const auto address = parse_host_and_port(rest);
   if (!address) return malformed(text, "it " + std::string(address.error()));
   if (address->port == 0) return malformed(text, "its port is not a number from 1 to 65535");
+  if (address->host.find_first_of("\t\n%,") != std::string::npos) {
+    return malformed(text, "its host holds a character that no host has");
+  }
   out.host = address->host;
   out.port = address->port;
   return out;

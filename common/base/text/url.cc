@@ -47,7 +47,7 @@ std::string Url::address() const {
 Result<Url, std::string_view> parse_host_and_port(std::string_view text) {
   using namespace std::string_view_literals;
   if (text.ends_with('/')) text.remove_suffix(1);
-  if (text.find_first_of("/?#@%, \t\n") != text.npos) return "has more than a host and a port"sv;
+  if (text.find_first_of("/?#@ ") != text.npos) return "has more than a host and a port"sv;
   const std::size_t colon = text.rfind(':');
   if (colon == text.npos || text.ends_with(']')) return "has no port; host:port is expected"sv;
   const auto port = parse_integer<std::uint16_t>(text.substr(colon + 1));
