@@ -35,12 +35,12 @@ names_replica() {
   return 1
 }
 
-# For the primary. The arguments are N, the numbers of its synchronous and its other replicas, and `yes` if Patroni has
-# managed it. Elsewhere, a replica that is left out on purpose is common.
+# For the primary. The arguments are N, the numbers of its synchronous and its other replicas, `yes` if Patroni has
+# managed it, and one of the other replicas. Without Patroni, a replica that is left out on purpose is common.
 judge_replicas() {
   (($1 > 1)) || return 0
   echo "acknowledgers $2"
   if (($3 > 0)) && { (($2 < $1 - 1)) || [[ $2 -lt $1 && $4 == yes ]]; }; then
-    echo "warning synchronous_standby_names leaves out a replica that is connected, so commits may hang; name every machine [replica_left_out]"
+    echo "warning synchronous_standby_names leaves out the connected replica $5, so commits may hang; name every machine [replica_left_out]"
   fi
 }

@@ -1,52 +1,55 @@
 # shellcheck shell=bash
 # Finds differences between the servers that would show only after a failover. These tests cost further logins, so each is repeated
 # only when its inputs change, or while it has a finding.
+# shellcheck source-path=SCRIPTDIR
+. "${BASH_SOURCE[0]%/*}/rules.sh"
 
 UNTIL_CHANGED_S=86400
 FEW_DATABASES=10
 
-# A row for each database and user of each rule: a hash, the address if that is a single host, and the line. The values of options
-# are left out, because they can be secrets, or differ between machines.
-RULES="SELECT hashtext(concat_ws(' ', type, base, role, address, netmask, auth_method, ARRAY(SELECT split_part(item, '=', 1) FROM unnest(options) item))),
-    CASE WHEN netmask IS NULL OR netmask ~ '^(255[.]?|ffff:?)+\$' THEN address END,
-    concat('line ', line_number, ' of ', coalesce(to_jsonb(rule) ->> 'file_name', current_setting('hba_file')))
-  FROM pg_hba_file_rules rule, unnest(database) base, unnest(user_name) role"
-
-list_addresses() { printf '%s\n' "$@" && timeout 5 getent ahosts "$@" | cut -d ' ' -f 1; }
-
-# Whether the address $1 of a rule is this machine or the peer. A site may give each machine rules for the others only.
-is_either_machine() {
-  [[ ! $1 =~ ^(|all|same(host|net)|[.].*|localhost|127\.0\.0\.1|::1)$ ]] && parse_value "${CONCLAVE_VALUE:-}" &&
-    grep -qxF "$(list_addresses "$1")" <<< "$(list_addresses "$value_host" "$leader_host" "$HOSTNAME")"
+# Sets `answer` to the present rules of the server $1, if that is this server or a peer that has just accepted a login. Otherwise it is an error, or empty.
+ask_rules() {
+  answer=
+  if [[ $1 == "${CONCLAVE_VALUE:-}" ]]; then answer=$own && return; fi
+  [[ "$reached_peers " == *" $1 "* ]] && parse_value "$1" && leader_host=$value_host leader_port=$value_port && answer=$(ask_leader "$RULES" 2>&1)
 }
 
-# Prints the line of the primary's first rule that the replica lacks. The arguments are their answers to RULES.
-find_missing_rule() {
-  local hash host line
-  awk -F '|' 'NR == FNR { has[$1]; next } !($1 in has)' <(echo "$2") - <<< "$1" | while IFS='|' read -r hash host line; do
-    if [[ -n $hash ]] && ! is_either_machine "$host"; then echo "$line" && break; fi
-  done
-}
-
-# Compares the rules with those of the peer $1. A server knows only when its own rules change, so both the primary and the replica
-# run this test. Call test_reload and try_replication first.
+# The file primary-rules has the VALUE of the last primary, and its rules. If a rule has been lost in a change of roles, the file stays
+# as it is, so that the finding outlasts that primary. A replica compares again once the primary has written WAL. Call test_reload first.
 test_rules() {
-  local own theirs line test=rules:${1//[[:space:]]/_} inputs="$is_standby $rules_hash" primary=${CONCLAVE_VALUE:-} replica=$1
-  ! is_postponed "$test" "$inputs" || return 0
-  if is_postponed "refused-$test" '' || ! theirs=$(ask_leader "$RULES" 2>&1); then
-    ! is_passing_error "${theirs:-}" || return 0
-    [[ -z ${theirs:-} ]] || postpone_success "refused-$test" ''
-    finding 0 "note: cannot compare pg_hba.conf with another server's; make $PGUSER a superuser with access to the database postgres" \
-      "on every server [rules_not_compared]"
-    return 0
+  local own answer rule noted former text='' primary=${leader:-} file=$state/primary-rules inputs="$rules_hash ${reloaded_at:-} $reached_peers"
+  local cure="copy the rule and reload, or end that line with \"$EXEMPTION\""
+  local note="note: cannot compare pg_hba.conf with the primary's; make $PGUSER a superuser with access to the database postgres [rules_not_compared]"
+  if [[ $is_standby == f ]]; then primary=${CONCLAVE_VALUE:-}; else inputs+=" $primary ${position:-}"; fi
+  if is_postponed refused-rules "$primary"; then finding 0 "$note" && return; fi
+  ! is_postponed rules "$inputs" && own=$(sql "$RULES" 2> /dev/null) || return 0
+  noted=$(run cat "$file" 2> /dev/null) || true
+  former=${noted%%$'\n'*}
+  if [[ $former != "$primary" ]] && lacks_rule "$noted" "$own" "$former"; then
+    if ! ask_rules "$former"; then
+      text="lacks $rule on the former primary $former; copy the rule and reload, or delete $file"
+    elif lacks_rule "$answer" "$own" "$former"; then
+      text="lacks $rule on the former primary $former; $cure"
+    fi
   fi
-  own=$(sql "$RULES" 2> /dev/null) || return 0
-  if [[ $is_standby == f ]]; then line=$(find_missing_rule "$own" "$theirs"); else line=$(find_missing_rule "$theirs" "$own") replica=$primary primary=$1; fi
-  if [[ -z $line ]]; then
-    postpone "$test" "$inputs" '' "$UNTIL_CHANGED_S"
-  else
-    postpone "$test" "$inputs" 50 "$TEST_INTERVAL_S" "[missing_rule] $replica lacks the rule in $line on $primary; copy the rule, and reload"
+  if ! ask_rules "$primary"; then
+    [[ -z $answer ]] || inputs+=" $tested_at"
+    if [[ -n $answer ]] && ! is_passing_error "$answer"; then postpone_success refused-rules "$primary" && finding 0 "$note"; fi
+    # The primary may have died, and then the next one is about to be chosen.
+    if [[ $former == "$primary" ]]; then answer=$noted; else answer=; fi
+  elif [[ -z $text && $former == "${CONCLAVE_VALUE:-}" ]] && lacks_rule "$own" "$answer" "$primary"; then
+    text="was the primary, and its successor $primary lacks $rule; $cure"
+  elif [[ -z $text && $noted != "$primary"$'\n'"$answer" ]]; then
+    write_file "$file" <<< "$primary"$'\n'"$answer" 2> /dev/null || true
+    # This WAL tells the replicas of an idle primary.
+    [[ $former != "$primary" || $is_standby != f ]] || sql 'SET synchronous_commit = local; SELECT pg_current_xact_id()' &> /dev/null || true
   fi
+  if lacks_rule "$answer" "$own" "$primary"; then text="lacks $rule on the primary $primary; $cure"; fi
+  text=${text:+[missing_rule] $text}
+  # A new wording after a change of roles must not make the status clean for a moment.
+  if [[ -n $text && -e $state/lacks-rule && -z ${found_since[$text]:-} ]]; then finding 0 "$text"; fi
+  if [[ $text == *'] lacks'* ]]; then run touch "$state/lacks-rule"; elif [[ -e $state/lacks-rule ]]; then run rm -f "$state/lacks-rule"; fi
+  if [[ -z $text ]]; then postpone rules "$inputs" '' "$UNTIL_CHANGED_S"; else postpone rules "$inputs" 50 "$TEST_INTERVAL_S" "$text"; fi
 }
 
 # The catalog has the version of each collation that has sorted the indexes, and the replicas have the primary's catalog.

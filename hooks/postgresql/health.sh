@@ -73,17 +73,18 @@ DETAILS_QUERY="SELECT CASE WHEN pg_is_in_recovery() THEN $REPLAY_IS_BLOCKED END,
   CASE WHEN pg_is_in_recovery() THEN (SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup') END, ($IDLE_SLOTS),
   (SELECT string_agg(substr(slot_name, 19), ' ') FROM pg_get_replication_slots() WHERE slot_name ~ '^conclave_archived_[0-9]+\$'),
   (SELECT count(DISTINCT (client_addr, application_name)) FILTER (WHERE sync_priority > 0) || '|' || count(*) FILTER (WHERE sync_priority = 0)
+    || '|' || concat(translate(min(format('\"%s\" at %s', application_name, host(client_addr))) FILTER (WHERE sync_priority = 0), '|', ' '))
     FROM $LIVE_REPLICAS), ($LAST_REPLIES), ($EXEMPTIONS),
   (SELECT count(*) || '|' || concat(translate(min((SELECT application_name FROM pg_stat_get_activity(sender.pid))), '|', ' ')) FROM pg_stat_get_wal_senders() sender
     WHERE sync_priority > 0 AND NOT $IS_STANDBY),
   (SELECT count(*) FROM pg_get_replication_slots() WHERE active AND slot_type = 'logical'),
   CASE WHEN pg_is_in_recovery() THEN (pg_stat_get_wal_receiver()).received_tli
     ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int END,
-  current_setting('wal_level'), current_setting('max_wal_senders')::int >= 2, current_setting('listen_addresses'), $REPLICA_NAME"
+  extract(epoch FROM pg_conf_load_time()), current_setting('wal_level'), current_setting('max_wal_senders')::int >= 2, current_setting('listen_addresses'), $REPLICA_NAME"
 read_details() {
   local replies
-  IFS='|' read -r is_blocked startup idle_slots archived_timelines synchronous_count other_count replies is_exempt exempted \
-    foreign_count foreign_name consumers own_timeline wal_level has_senders listens replica_name <<< "$1"
+  IFS='|' read -r is_blocked startup idle_slots archived_timelines synchronous_count other_count other_name replies is_exempt exempted \
+    foreign_count foreign_name consumers own_timeline reloaded_at wal_level has_senders listens replica_name <<< "$1"
   note_replies "$replies"
   is_replaced=
   if runs_replaced_program; then is_replaced=yes; fi
@@ -159,7 +160,7 @@ list_copies() {
   ((wanted > 1)) && [[ -n ${commit_level:-} ]] && ! is_alone "$names" || return 0
   local had_patroni=no
   if [[ -e $data/patroni.dynamic.json ]]; then had_patroni=yes; fi
-  [[ $in_recovery == t || -z $standby_names ]] || judge_replicas "$CONCLAVE_COPIES" "$synchronous_count" "$other_count" "$had_patroni"
+  [[ $in_recovery == t || -z $standby_names ]] || judge_replicas "$CONCLAVE_COPIES" "$synchronous_count" "$other_count" "$had_patroni" "$other_name"
 }
 
 # Sets `problem` if no replica could follow this server. Call read_details first.
@@ -242,6 +243,9 @@ find_obstacles() {
   fi
 }
 
+# Such a server may still have the only copy of a commit. A leader that reported this would hand over unasked.
+is_last_resort() { [[ $role != leader && (-e $state/lacks-rule || -e $state/rebuild) ]]; }
+
 # Passes the report lines with facts and warnings to the command $@.
 list_warnings() {
   local note kind text borrowed
@@ -250,7 +254,8 @@ list_warnings() {
     [[ -z ${own_timeline:-} ]] || "$@" "fact timeline $own_timeline"
     case $role:${in_recovery:-} in none:t) "$@" "acts-as follower" ;; none:f) "$@" "acts-as leader" ;; esac
   fi
-  if [[ -n ${idle_slots:-} ]]; then
+  # The first on-follower drops the slots that the leader has replaced.
+  if [[ -n ${idle_slots:-} && ($role != none || -n $remembered) ]]; then
     "$@" "warning unused replication slots keep WAL on this server: $idle_slots; drop them with pg_drop_replication_slot() [idle_slots]"
   fi
   if [[ -n ${pid:-} ]] && has_borrowed_settings; then

@@ -153,7 +153,7 @@ test_peer() {
   if [[ $is_standby == f && $archive_mode != off && $peer_archive_mode == off ]]; then
     finding 5 "a failover to $1 would end the archiving; set archive_mode and archive_command there, and restart that server [no_archiving]"
   fi
-  if [[ -n $rules_hash && ($is_standby == f || $1 == "${leader:-}") ]]; then test_rules "$1"; fi
+  reached_peers+=" $1"
   [[ -z $failover_slots ]] || test_slot_copies "$1"
 }
 
@@ -192,7 +192,7 @@ test_files() {
 # Call is_running first.
 test_readiness() {
   local row reload_row='' each texts is_standby is_read_only bad_line archive_mode waiting failed replicas delay cluster_name failover_slots='' password_version='' answers=()
-  local rules_hash=''
+  local rules_hash='' reached_peers=''
   note_saved_directories
   as_owner=(timeout --foreground 20 "${as_owner[@]}")
   connection_options=$(list_connection_options)
@@ -218,6 +218,7 @@ test_readiness() {
     finding 15 "was the primary, but runs as a standby and takes no writes; if the election is paused, use --resume [runs_as_standby]"
   fi
   for each in "${!peers[@]}"; do test_peer "${peers[each]}" "$1" "${answers[each]:-}"; done
+  [[ -z $rules_hash ]] || test_rules
   test_commands "${texts[@]:1:3}"
   test_collations
 }

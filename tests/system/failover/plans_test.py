@@ -100,7 +100,7 @@ class Plans(unittest.TestCase):
                 self.assertEqual("last-resort" not in call("postgresql/copies.sh", "judge_copies", *settings), is_enough)
         for *counts, warns in [(2, 2, 0, "yes", False), (2, 0, 2, "no", True), (2, 1, 1, "yes", True), (2, 1, 1, "no", False)]:
             with self.subTest(counts):
-                self.assertEqual("warning" in call("postgresql/copies.sh", "judge_replicas", *counts), warns)
+                self.assertEqual("replica db3," in call("postgresql/copies.sh", "judge_replicas", *counts, "db3"), warns)
 
     def test_names_of_replicas(self) -> None:
         for names, name, is_named in [

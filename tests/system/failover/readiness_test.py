@@ -383,20 +383,59 @@ class Drift(WithCandidates):
     def findings(self, server: Server, test: str, peer: Server, **variables: str) -> str:
         script = """for each in wal health leader plan periodic readiness server; do . "$0/$each.sh"; done
             findings= rules_hash=1 connection_options=; is_running; is_standby=$(sql 'SELECT pg_is_in_recovery()')
-            parse_value "$2"; leader_host=$value_host leader_port=$value_port; "$@"; echo "$findings" """
+            leader=$2 reached_peers=${REACHED-" $2"}; "$@"; echo "$findings" """
         return subprocess.check_output(["bash", "-c", script, HOOKS / "postgresql", test, peer.value], text=True,
                                        env=server.hook_environment() | variables).strip()
 
+    RULE = "host app app 192.0.2.0/24 scram-sha-256"
+
     def test_a_rule_that_the_replica_lacks_is_reported_until_it_is_copied(self) -> None:
         leader, replica = self.group(2, SYNCHRONOUS)
-        rule = "host app app 192.0.2.0/24 scram-sha-256"
-        leader.append("pg_hba.conf", rule)
-        leader.sql("SELECT pg_reload_conf()")
+        self.watch(replica, leader)
+        self.until("the first test", lambda: self.lines(self.watcher, "follower", leader) and (replica.folder / "data.conclave/primary-rules").exists())
+        self.findings(leader, "test_rules", leader)
+        leader.append("pg_hba.conf", self.RULE)
         line = len((leader.data / "pg_hba.conf").read_text().splitlines())
-        self.watch(leader, replica)
-        self.expect("leader", leader, f"{replica.value} lacks the rule in line {line} of {leader.data}/pg_hba.conf on {leader.value}")
-        replica.append("pg_hba.conf", rule)
-        self.expect("leader", leader)
+        before = self.position(leader)
+        self.assertEqual(self.findings(leader, "test_rules", leader), "")
+        self.until("the WAL that tells the replica", lambda: self.position(replica) > before)
+        # Another role brings the next test forward.
+        self.expect("none", leader, f'lacks the rule "host app app 192.0.2.0 scram-sha-256" in line {line} of pg_hba.conf on the primary {leader.value}')
+        self.assertIn("last-resort\n", self.reports)
+        self.succeeds(replica, "check", CONCLAVE_ROLE="none")
+        self.assertIn("last-resort", replica.reports)
+        replica.append("pg_hba.conf", self.RULE)
+        replica.sql("SELECT pg_reload_conf()")
+        self.expect("follower", leader)
+        self.assertNotIn("last-resort\n", self.reports)
+
+    def test_a_successor_that_lacks_a_rule_is_refused_unless_the_rule_is_exempt(self) -> None:
+        leader, replica = self.group(2)
+        rules = leader.data / "pg_hba.conf"
+        common = rules.read_bytes()
+        rules.write_bytes(common + f"{self.RULE}\n".encode())
+        self.refuses(leader, "before-hand-over", 'or end that line with "# not compared"', CONCLAVE_SUCCESSOR=replica.value)
+        rules.write_bytes(common + f"# caf\xe9\n{self.RULE} # not compared\n".encode("latin-1"))
+        self.succeeds(leader, "before-hand-over", CONCLAVE_SUCCESSOR=replica.value)
+
+    def test_a_rule_that_a_failover_has_lost_is_still_reported(self) -> None:
+        old, new = self.group(2, SYNCHRONOUS)
+        common = (old.data / "pg_hba.conf").read_text()
+        old.append("pg_hba.conf", self.RULE)
+        self.findings(old, "test_rules", old)
+        self.assertIn("on the primary", self.findings(new, "test_rules", old))
+        old.power_off()
+        self.assertIn("on the primary", self.findings(new, "test_rules", old, REACHED=""))
+        self.succeeds(new, "on-leader")
+        for _ in range(2):
+            self.assertRegex(self.findings(new, "test_rules", new), f"(?m)^0 .*on the former primary {old.value}; .* delete /.*/primary-rules$")
+        self.assertNotIn("last-resort", self.warnings(new, new))
+        self.follow(old, new)
+        self.assertIn(f"its successor {new.value} lacks", self.findings(old, "test_rules", new))
+        self.assertNotIn("last-resort", self.warnings(old, new))
+        self.assertIn("not compared", self.findings(new, "test_rules", old))
+        (old.data / "pg_hba.conf").write_text(f"{common}{self.RULE} # not compared\n")
+        self.assertEqual(self.findings(new, "test_rules", old) + self.findings(old, "test_rules", new), "")
 
     def test_what_is_particular_to_a_machine_is_no_drift(self) -> None:
         leader, replica = self.group(2)
@@ -411,11 +450,12 @@ class Drift(WithCandidates):
         ]:
             (leader.data / "pg_hba.conf").write_text(f"{common}{leaders}\n")
             (replica.data / "pg_hba.conf").write_text(f"{common}{replicas}\n")
-            for server, peer in (leader, replica), (replica, leader):
-                with self.subTest(leaders=leaders, replicas=replicas, server=server.name):
-                    said = self.findings(server, "test_rules", peer, CONCLAVE_VALUE="192.0.2.7:5432")
-                    self.assertEqual("[missing_rule]" in said if is_missing else said, is_missing or "")
-                    self.assertNotIn("secret", said)
+            with self.subTest(leaders=leaders, replicas=replicas):
+                said = self.findings(replica, "test_rules", leader, CONCLAVE_VALUE="192.0.2.7:5432")
+                self.assertEqual("[missing_rule]" in said if is_missing else said, is_missing or "")
+                done = leader.hook("before-hand-over", CONCLAVE_VALUE="192.0.2.7:5432", CONCLAVE_SUCCESSOR=replica.value)
+                self.assertEqual(done.returncode, is_missing, done.stderr)
+                self.assertNotIn("secret", said + done.stderr + (replica.folder / "data.conclave/primary-rules").read_text())
         leader.sql("CREATE ROLE replicator LOGIN REPLICATION")
         self.assertRegex(self.findings(replica, "test_rules", leader, PGUSER="replicator"), "^0 note: cannot compare")
 
