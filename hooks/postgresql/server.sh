@@ -45,15 +45,17 @@ resolve_data() { if [[ $1 == /* ]] && cd -P "$1" 2> /dev/null; then data=$PWD; e
 
 # Sets `data`, `config` and `version`. For a cluster that Debian's tools manage, it also sets `cluster`.
 find_server() {
-  local installed=(/usr/lib/postgresql/*/bin/pg_ctl) up_to_data=$'^(.*\ndata_directory[[:blank:]=]*\')([^\']*)'
+  local stored='' installed=(/usr/lib/postgresql/*/bin/pg_ctl) up_to_data=$'^(.*\ndata_directory[[:blank:]=]*\')([^\']*)'
   version=15
   if [[ ${#installed[@]} == 1 && ${installed[0]} =~ /([0-9]+)/ ]]; then version=${BASH_REMATCH[1]}; fi
   cluster=${PGCLUSTER:-}
   if [[ -z $cluster && -n ${PGDATA:-} ]]; then
     resolve_data "$PGDATA"
     config=$data/postgresql.conf
-    [[ -e $config || ! -e $data/PG_VERSION ]] || fail "$config is missing; for a cluster of Debian, set PGCLUSTER instead of PGDATA"
-    if [[ -r $data/PG_VERSION ]]; then read -r version < "$data/PG_VERSION"; fi
+    [[ -e $config || ! -e $data/PG_VERSION || -e $data.conclave/rebuild ]] ||
+      fail "$config is missing; for a cluster of Debian, set PGCLUSTER instead of PGDATA; if it is lost, run touch $data.conclave/rebuild"
+    # A damaged file must not keep the hooks from rebuilding the server.
+    if [[ -r $data/PG_VERSION ]] && read -r stored < "$data/PG_VERSION" && [[ $stored =~ ^[0-9.]+$ ]]; then version=$stored; else stored=; fi
   else
     [[ -n $cluster ]] || find_cluster
     version=${cluster%%/*}
@@ -70,7 +72,7 @@ find_server() {
   [[ $version =~ ^[0-9]+$ ]] || fail "${version@Q} is no supported version of PostgreSQL; check PGCLUSTER or PGDATA"
   bin=${PG_BIN:-/usr/lib/postgresql/$version/bin}
   [[ -x $bin/pg_ctl ]] || fail "$bin/pg_ctl is missing; set PG_BIN to the directory of PostgreSQL's programs"
-  if [[ -z $cluster ]] && ! has_data && [[ $("$bin/pg_ctl" -V) =~ \)\ ([0-9]+) ]]; then version=${BASH_REMATCH[1]}; fi
+  if [[ -z $cluster && -z $stored && $("$bin/pg_ctl" -V) =~ \)\ ([0-9]+) ]]; then version=${BASH_REMATCH[1]}; fi
   # What the hooks remember lies beside the data directory, so that it outlasts a replacement.
   state=$data.conclave
 }
@@ -139,7 +141,9 @@ declare -A control
 read_control() {
   local text lines line value
   control=() system=
-  text=$(LC_ALL=C exec "${as_owner[@]}" "$bin/pg_controldata" "$data" 2> /dev/null) || return 1
+  text=$(LC_ALL=C exec "${as_owner[@]}" "$bin/pg_controldata" "$data" 2>&1) || return 1
+  # For a damaged file, the program only warns.
+  [[ $text != *'CRC checksum does not match'* ]] || return 1
   split_lines "$text"
   for line in "${lines[@]}"; do
     value=${line#*:}
@@ -216,16 +220,17 @@ has_user_data() {
 
 # Fails if this database must not be promoted. It may still follow.
 check_may_lead() {
-  local streams=
+  local streams='' cure="to rebuild this replica, run touch $state/rebuild"
+  [[ ! -e $state/rebuild ]] || cure="it will be rebuilt once another server leads"
   if ! read_control; then
     [[ ! -d $state/rewind ]] || fail "$data is being rewound"
-    ! has_data || fail "cannot read $data/global/pg_control"
+    ! has_data || fail "cannot read $data/global/pg_control; $cure"
     fail "$data has no database; it will be cloned from the leader"
   fi
   [[ ! -e $data/conclave-catching-up ]] || fail "$data is a restored backup, which has not yet caught up with the primary"
   if [[ -n $remembered ]]; then
     [[ $remembered == "$system" ]] ||
-      fail "$data is not this election's database; if it should become that, delete $state/system-id"
+      fail "$data is not this election's database; if it should become that, delete $state/system-id; $cure"
     return
   fi
   if is_running && [[ $status == ready ]]; then
@@ -233,7 +238,7 @@ check_may_lead() {
                    UNION SELECT 'sends' FROM pg_stat_replication" 2>&1) ||
       fail "cannot ask the server as PG_SUPERUSER $superuser: ${streams%%$'\n'*}"
   fi
-  [[ $streams != *receives* ]] || fail "this server is a replica of a primary that has not been elected yet; start conclave there"
+  [[ $streams != *receives* ]] || fail "this replica has not followed an elected primary yet; if nobody leads, start conclave on its primary"
   [[ -n $streams || -e $data/backup_label || -e $data/backup_label.old ]] || has_user_data ||
     fail "$data is empty, and will be cloned from the leader; on the first machine, create a database or a table"
 }

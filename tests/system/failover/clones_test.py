@@ -7,7 +7,8 @@ from copies_test import SYNCHRONOUS
 from hooks_test import Hooks, recycle_wal, rows
 from readiness_test import WithCandidates
 from redis_rig import RedisRig
-from server import PROGRAMS, Server
+from rig import BIN
+from server import HOOKS, PROGRAMS, Server
 
 
 def ask_for_rebuild(server: Server) -> None:
@@ -112,6 +113,25 @@ class Rebuilds(WithCandidates):
                 self.assertIn("asked for a rebuild", self.follow(replica, leader))
         self.assertNotIn("clones", self.follow(replica, leader))
 
+    def test_the_check_lets_a_rebuild_begin_but_never_lets_damaged_data_lead(self) -> None:
+        leader, replica = self.group(2)
+        noise = "dd if=/dev/urandom bs=512 count=1 conv=notrunc of=data/"
+        for count, damage in enumerate([f"{noise}global/pg_control", "rm data/global/pg_control", f"{noise}PG_VERSION", "rm data/postgresql.conf"], 1):
+            with self.subTest(damage):
+                replica.power_off()
+                replica.as_owner(*damage.split())
+                if "PG_VERSION" not in damage:
+                    self.refuses(replica, "check", "run touch", CONCLAVE_LEADER=leader.value)
+                    self.assertNotIn("not this election's", replica.reports[-1])
+                ask_for_rebuild(replica)
+                if "pg_control" in damage:
+                    for hook, value in ("check", ""), ("check", replica.value), ("priority-from", leader.value), ("on-leader", replica.value):
+                        self.refuses(replica, hook, "will be rebuilt once another server leads", CONCLAVE_LEADER=value)
+                replica.environment["PGPORT"] = str(replica.port)
+                self.succeeds(replica, "check", CONCLAVE_LEADER=leader.value)
+                self.follow(replica, leader)
+                self.assertEqual(len(replica.saved()), count)
+
     def test_a_running_replica_is_rebuilt_and_its_saved_directory_is_a_note(self) -> None:
         leader, replica = self.group(2, SYNCHRONOUS)
         self.watch(replica)
@@ -126,6 +146,41 @@ class Rebuilds(WithCandidates):
         self.watch(replica)
         self.expect("follower", leader, "warning note: keeps ")
         self.assertRegex("".join(self.reports), rf"keeps (\d+M) of saved data; .*: {saved} \(\1\)\n")
+
+
+class Site(Hooks):
+    """Three servers under conclave."""
+
+    def test_repairs_need_no_restart_and_a_sound_replica_is_preferred(self) -> None:
+        self.start_store(BIN / "conclaved")
+        first, lacking, sound = self.group(3, SYNCHRONOUS)
+        for server in first, sound:
+            server.append("pg_hba.conf", "host app app 192.0.2.0/24 scram-sha-256")
+        for server in first, lacking, sound:
+            self.addCleanup(server.power_off)
+            self.start("/usr/bin/env", "-C", server.folder, *map("=".join, server.environment.items()), BIN / "conclave", "--endpoints",
+                       self.endpoints, "elect", "db", server.value, "--stay", "--hooks", HOOKS / "postgresql", "--copies", 2)
+            self.until("the first leader", lambda: self.says(first.value, "--leader"))
+        self.until("the warning", lambda: self.says("[missing_rule]", "--table") and self.is_settled())
+        self.assertNotEqual(self.conclave("elect", "db", "--hand-over", lacking.value).wait(), 0)
+        self.assertEqual(self.conclave("elect", "db", "--step-down").wait(), 0, self.recent())
+        self.assertTrue(sound.is_primary())
+        self.until("the replicas", lambda: first.follows(sound) and lacking.follows(sound) and self.is_settled())
+
+        first.as_owner("rm", "data/global/pg_control")
+        first.pg_ctl("stop", "-m", "immediate")
+        self.until("the cure", lambda: self.says("run touch", "--table"))
+        ask_for_rebuild(first)
+        self.until("the rebuild", lambda: first.saved() and first.follows(sound) and self.is_settled())
+        first.as_owner("mv", "data", "lost")
+        self.until("the clone", lambda: (first.data / "postmaster.pid").exists() and first.follows(sound))
+
+    def is_settled(self) -> bool:
+        return self.says('"in_sync":true,"follow_runs":false', "--list", "-w", "json") == 3
+
+    def says(self, text: str, *flags: str) -> int:
+        self.start(BIN / "conclave", "--endpoints", self.endpoints, "elect", "db", *flags, output="said").wait()
+        return (self.folder / "said").read_text().count(text)
 
 
 class SavedDumps(RedisRig):

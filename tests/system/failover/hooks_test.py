@@ -183,7 +183,7 @@ class Roles(Hooks):
     def test_a_replica_of_an_existing_primary_waits_for_its_election(self) -> None:
         _, follower = self.group(2)
         shutil.rmtree(follower.folder / "data.conclave")
-        self.refuses(follower, "on-leader", "has not been elected yet")
+        self.refuses(follower, "on-leader", "has not followed an elected primary yet")
 
     def test_a_server_that_nobody_could_follow_names_the_setting(self) -> None:
         server = Server(self, "a")
