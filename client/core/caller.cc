@@ -20,19 +20,19 @@ namespace {
 // there, too. The time doubles with each endpoint that is silent.
 constexpr Duration kPatience = milliseconds(500);
 
-// A write that is in flight at its deadline has an unknown outcome. So we retry a write only if
-// enough time is left for its response: this long, or the backoff pause if that is shorter.
-constexpr Duration kTimeForResponse = milliseconds(250);
+// A write that is under way at its deadline has an unknown outcome, even if it is only refused once
+// more. So after a pause it is sent only if that pause, or this time, is left for the answer.
+constexpr Duration kTimeForAnswer = milliseconds(250);
 
-// Limits token refreshes after a stall: logins are costly, and the server may be overloaded.
+// Logins are costly, and a server may be silent because it is overloaded.
 constexpr Duration kSpareLoginPause = std::chrono::seconds(30);
-// Shorter pauses are ignored, so that logins continue for the first 10 s (a usual session TTL).
+// So no login is left out in the first 10 s of a refusal, which a usual session can outlast.
 constexpr Duration kLeastLoginPause = milliseconds(2500);
 
 constexpr std::string_view kAuthenticate = "/etcdserverpb.Auth/Authenticate";
 constexpr char kSilence[] = "the cluster has not answered in time";
 
-// Whether the transport, and not the server, reports that the call's deadline has passed.
+// Whether the call's deadline has passed, as the transport reports it and not the store.
 bool is_silence(const CallStatus& status) {
   return status.code == static_cast<int>(api::StatusCode::deadline_exceeded) &&
          !status.message.starts_with("etcdserver: ");
@@ -71,8 +71,8 @@ Caller::Caller(Executor& executor, Endpoints& endpoints, Dialer& dialer, Random&
       credentials_(std::move(credentials)),
       token_(credentials_.token) {
   if (!has_credentials()) return;
-  // A restored etcd lets every request with an older token hang, so log in again after a stall. The
-  // stall may have another cause, so keep using the old token until the new token arrives.
+  // A restored etcd neither accepts nor refuses a token from before: it lets every request wait. As
+  // the silence may have another cause, the old token serves until there is a new one.
   endpoints.on_stalled(alive_, [this](Endpoints::Index) { log_in_spare(); });
 }
 
@@ -156,8 +156,9 @@ void Caller::send(CallId id, Endpoints::Index endpoint) {
     monitor->retried(call.request.method, endpoints_->name(call.failed_endpoint), call.failure);
   }
   if (!call.request.endpoint && endpoints_->size() > 1) {
-    const Duration timeout = kPatience * (1 << std::min<std::size_t>(call.under_way.size() - 1, 4));
-    call.silence_timer.set(*executor_, executor_->now() + timeout, [this, id] { silent(id); });
+    const Duration patience =
+        kPatience * (1 << std::min<std::size_t>(call.under_way.size() - 1, 4));
+    call.silence_timer.set(*executor_, executor_->now() + patience, [this, id] { silent(id); });
   }
   endpoints_->channel(endpoint).unary(call.request.method, call.request.message, token,
                                       call.request.deadline,
@@ -282,7 +283,7 @@ void Caller::retry_after(CallId id, Duration pause, Error error) {
   call.last_error = error;
   const Instant again = executor_->now() + pause;
   const bool is_too_late = call.request.kind == CallKind::write &&
-                           again + std::min(pause, kTimeForResponse) >= call.request.deadline;
+                           again + std::min(pause, kTimeForAnswer) >= call.request.deadline;
   if (is_too_late || again >= sending_ends(call)) {
     // Another endpoint may still answer.
     if (call.under_way.empty()) finish(id, std::move(error));
@@ -298,7 +299,7 @@ void Caller::deadline_passed(CallId id) {
                                    [this, id] { deadline_passed(id); });
   }
   if (call.under_way.empty()) {
-    // If the call is waiting for a login, report the error that is holding up the login.
+    // A call that waits for a login fails for the reason for which that has not ended.
     const auto is_login = [](const auto& each) { return each.second.authenticates; };
     const auto login = needs_token() ? std::ranges::find_if(calls_, is_login) : calls_.end();
     const Call& waiting = login != calls_.end() ? login->second : call;
@@ -360,7 +361,7 @@ void Caller::authenticate() {
   };
   if (credentials_.read_passwords) std::ranges::for_each(credentials_.read_passwords(), add);
   const bool has_read = !passwords.empty();
-  // The password file may have been updated before the store, so try the last good password too.
+  // The file may have got the new password before the store.
   add(accepted_password_);
   if (!has_read) {
     add(credentials_.password);
@@ -391,14 +392,14 @@ void Caller::log_in(std::vector<std::string> passwords) {
     } else if (is_refused && std::exchange(tells_refusal_, false)) {
       credentials_.on_refused(reply.error());
     }
-    // The store may have been updated before the password file, so a later login may succeed.
+    // The store may have got the new password before the file, so a later login may succeed.
     if (is_refused && credentials_.read_passwords && !accepted_password_.empty()) {
       reply = Error{Errc::unavailable, reply.error().message, ErrorReason::login_refused};
     }
     if (reply) refusal_ = {};
     if (is_refused) {
       login_error_ = reply.error();
-      // Halve the pause, so that it is over when a recipe with the same backoff retries.
+      // Half, so that a recipe's own pause does not end just before this one.
       const Duration pause = refusal_.pause(executor_->now(), login_error_, {}) / 2;
       if (pause >= kLeastLoginPause) refused_until_ = executor_->now() + pause;
     }

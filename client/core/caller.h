@@ -29,7 +29,7 @@ struct Credentials {
   std::string password{};
   std::string token{};  // obtained elsewhere; without a user it is never replaced
   std::string fallback_password{};
-  // Optional. If it returns any passwords, a login tries those instead of the two above.
+  // May be empty. Each login tries these passwords instead of the two above, if there are any.
   std::function<std::vector<std::string>()> read_passwords{};
   // May be empty. Called for the first refused login after one that succeeded.
   std::function<void(const Error&)> on_refused{};
@@ -57,7 +57,7 @@ class Caller {
   // The transport gets the same deadline as the call. It then has this long to report its status,
   // which tells whether the request was sent.
   static constexpr Duration kDeadlineGrace = std::chrono::milliseconds(30);
-  // The timeout of one login attempt, or write_timeout() if longer. Calls wait through retries.
+  // Of one attempt to log in, unless write_timeout() is longer. Calls wait for further attempts.
   static constexpr Duration kAuthenticationTimeout = std::chrono::seconds(5);
 
   Caller(Executor& executor, Endpoints& endpoints, Dialer& dialer, Random& random,
@@ -76,8 +76,8 @@ class Caller {
     std::optional<Endpoints::Index> endpoint{};
     // If set, the Caller neither sends nor retries after this time; a request still unsent fails.
     std::optional<Instant> send_until{};
-    // If set, receives the status of each response before `done` is called. A proxy uses this to
-    // pass the status on to its own client.
+    // If set, it gets the status of each answer before `done` is called: for a caller that passes
+    // the status on to its own client.
     std::shared_ptr<CallStatus> last_status{};
   };
   CallId call(Request request, Done done);
@@ -92,8 +92,8 @@ class Caller {
   void with_token(TokenDone done);
   // To be called when a server has rejected this token: the next with_token() gets a new one.
   void forget_token(std::string_view token);
-  // Fetches a new token while calls keep using the old token. Does nothing if there is no user or
-  // no token, or if it was called recently.
+  // Gets a new token, while the old one goes on serving. Does nothing without a user or a token,
+  // or if it was called lately.
   void log_in_spare();
   const std::string& token() const { return token_; }  // empty: there is none now
   bool has_credentials() const { return !credentials_.user.empty(); }
@@ -110,7 +110,7 @@ class Caller {
   struct Call {
     Request request;
     Done done;
-    bool authenticates = false;  // the call is a login, so it carries no token
+    bool authenticates = false;  // it asks for a token, and so carries none
     bool token_renewed = false;
     bool may_have_written = false;  // only the checks of the invariants read this
     std::vector<Attempt> under_way;
@@ -143,7 +143,7 @@ class Caller {
   void deadline_passed(CallId id);
   void finish(CallId id, Result<std::string> result);
   void authenticate();
-  // Tries the passwords in order, and moves to the next only if the store refuses the login.
+  // Tries one password after the other, until the store does not refuse one.
   void log_in(std::vector<std::string> passwords);
   void authenticated(Result<std::string> reply);
   bool needs_token() const { return has_credentials() && !authentication_off_ && token_.empty(); }
@@ -161,12 +161,12 @@ class Caller {
   std::map<std::pair<CallId, std::size_t>, Timer> overtaken_;
 
   std::string token_;
-  std::string accepted_password_;  // the password of the last successful login
+  std::string accepted_password_;  // by the last login that succeeded
   bool tells_refusal_ = false;
   bool authentication_off_ = false;  // the cluster has authentication switched off
   bool authenticating_ = false;
   Instant next_spare_login_ = Instant::min();
-  // Until `refused_until_`, a login with these same passwords fails locally with `login_error_`.
+  // Until `refused_until_`, a login with the same passwords gets the last one's error unasked.
   std::vector<std::string> tried_passwords_;
   Error login_error_{};
   Instant refused_until_ = Instant::min();

@@ -28,13 +28,13 @@ class Stream {
   // Half-closes the stream: tells the server that no more requests will come. A server-streaming
   // method starts to respond only after this call.
   virtual void finish_sending() {}
-  // Applies backpressure: stops reading responses until resume(). Responses in flight may still
-  // arrive. A stream that does not support pausing keeps delivering.
+  // Stops fetching replies until resume(), so that the server has to wait; some that are under way
+  // may still come. A stream that cannot stop goes on delivering.
   virtual void pause() {}
   virtual void resume() {}
 };
 
-// The interface of the transport to one endpoint. The client uses gRPC; simulations have their own.
+// The transport to one endpoint, as a port: the client uses gRPC's, a simulation has its own.
 // Requests and replies are serialized protobuf messages; methods are full names
 // ("/etcdserverpb.KV/Range").
 //
@@ -56,7 +56,7 @@ class Channel {
   // it has several. Open calls and streams go on, and the old connection closes after them. If no
   // new connection can be made, the channel may return to the old one.
   virtual void abandon_connection() {}
-  // Like abandon_connection(), but never returns to the old connection. For a removed endpoint.
+  // The same for an endpoint that is no longer wanted, so the channel keeps no old connection.
   virtual void close_connection() { abandon_connection(); }
   // Whether the server has refused a batch of transactions (api/txn_batch.h) as unknown.
   virtual bool lacks_batches() const { return false; }

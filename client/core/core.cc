@@ -90,7 +90,7 @@ StoreCore::StoreCore(Executor& executor, std::unique_ptr<NamespaceChannels> chan
                      std::unique_ptr<Endpoints> endpoints, CoreOptions options)
     : executor_(&executor),
       random_(options.seed),
-      on_response_(std::move(options.on_answer)),
+      on_answer_(std::move(options.on_answer)),
       on_endpoints_(std::move(options.on_endpoints)),
       sync_options_(options.sync),
       monitor_(executor, std::move(options.on_event), options.key_namespace),
@@ -116,7 +116,7 @@ void StoreCore::start_with_given_endpoints() {
 }
 
 void StoreCore::endpoints_changed() {
-  // The watches come first: they send a last progress request on the connection that will close.
+  // The watches come first, because they ask a last question on the connection that is closed.
   watches_->endpoints_changed();
   dialer_->endpoints_changed();
   renewer_->move_to_current_endpoint();
@@ -132,7 +132,7 @@ Result<bool> StoreCore::set_endpoints(const std::vector<std::string>& names) {
 void StoreCore::note_answer(std::uint64_t cluster_id, CallKind kind) {
   endpoints_->answered_by(cluster_id);
   if (kind == CallKind::write) probe_->note_write();
-  if (on_response_) on_response_();
+  if (on_answer_) on_answer_();
 }
 
 void StoreCore::close() {
@@ -179,7 +179,7 @@ void StoreCore::txn(Txn txn, Instant deadline, Done<TxnResult> done) {
 void StoreCore::send_txn(Txn txn, Instant deadline, Done<TxnResult> done) {
   const CallKind kind = is_read_only(txn) ? CallKind::read : CallKind::write;
   // A member answers a transaction without operations from its own copy, which may be stale. A read
-  // forces a quorum read, and needs no more permission than the compare does.
+  // makes it ask a quorum. Whoever may compare a key may also read it.
   std::string key;
   const bool adds_read = kind == CallKind::read && only_compares(txn, key) && !key.empty();
   if (adds_read) txn.failure.emplace_back(Get{.key = std::move(key), .count_only = true});

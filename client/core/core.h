@@ -44,7 +44,7 @@ struct CoreOptions {
 // without a callback.
 class StoreCore final : public Store {
  public:
-  // Errors: invalid_argument if an endpoint is malformed. The message names the endpoint.
+  // Errors: invalid_argument: the endpoint that it names is malformed.
   static Result<std::unique_ptr<StoreCore>> open(Executor& executor, ChannelFactory& factory,
                                                  CoreOptions options);
 
@@ -76,7 +76,7 @@ class StoreCore final : public Store {
   }
   // As Client::set_endpoints(). Returns whether the given endpoints have changed.
   Result<bool> set_endpoints(const std::vector<std::string>& names);
-  // Routes acquisitions through `check` from now on. Null turns the check off.
+  // Acquisitions pass through `check` until the next call. It may be null.
   void set_cluster_check(ClusterCheck* check) { cluster_check_ = check; }
   // From any thread.
   ClientCounters counters() const { return monitor_.counters(); }
@@ -101,7 +101,7 @@ class StoreCore final : public Store {
 
   Executor* executor_;
   Random random_;
-  std::function<void()> on_response_;
+  std::function<void()> on_answer_;
   std::function<void(std::vector<std::string>)> on_endpoints_;
   MemberSync::Options sync_options_;
   ClientMonitor monitor_;

@@ -57,7 +57,7 @@ class Dialer {
   // A search that is under way begins anew, with the new rotation.
   void endpoints_changed();
 
-  // Calls and streams report the outcomes of their requests to these two objects.
+  // Calls and streams report to these two what has become of their requests.
   Connections& connections() { return connections_; }
   ClientMonitor* monitor() { return monitor_; }  // may be null
 

@@ -14,10 +14,10 @@
 
 namespace conclave::client {
 
-// The endpoints of a client. The client uses one endpoint until it fails, and then the next in the
-// "rotation": the given (configured) endpoints, followed by those learned from the member list. The
-// Dialer finds reachable endpoints, and the EndpointProbe the fastest. An endpoint that leaves the
-// rotation keeps its index and its channel, so that its open calls can finish.
+// The endpoints of a client. One is in use until it fails; then the next in the list is. The Dialer
+// finds out which of them can be reached, and the EndpointProbe which is quickest. The list, called
+// the rotation, has the given endpoints and then the learned ones. An endpoint that leaves it keeps
+// its index and its channel, so that its calls can end.
 //
 // Threads: the executor's tasks.
 class Endpoints {
@@ -33,12 +33,12 @@ class Endpoints {
   const std::vector<Index>& given() const { return given_; }
   bool is_in_rotation(Index index) const;
   bool is_learned(Index index) const { return entries_[index].is_learned; }
-  // The number of endpoints that failed() cycles through. A learned endpoint counts only if the
-  // last dial has reached it. Otherwise it is "unproven", and only the Dialer tries it.
+  // The number of endpoints that the client counts on, and failed() goes through. A learned one
+  // counts only if the last attempt to connect has reached it. Only the Dialer tries the others.
   std::size_t size() const { return size_; }
   bool is_unproven(Index index) const { return entries_[index].is_unproven; }
   void note_dial(Index index, bool has_connected);
-  // One more than the highest index.
+  // Above every index.
   std::size_t index_end() const { return entries_.size(); }
   Channel& channel(Index index) { return *entries_[index].channel; }
   const std::string& name(Index index) const { return entries_[index].name; }
@@ -47,9 +47,9 @@ class Endpoints {
   // Returns a channel with a connection of its own; null if the endpoint cannot be opened.
   std::unique_ptr<Channel> open_spare(const std::string& name);
 
-  // Both return true if anything has changed; then call Dialer::endpoints_changed(). If the current
-  // endpoint was removed, the first endpoint replaces it. set_given() drops the learned endpoints
-  // when the list changes. It fails as open() does, and then leaves the rotation unchanged.
+  // These two return whether anything has changed; then call Dialer::endpoints_changed(). If the
+  // endpoint in use has left, the first one takes its place. New given endpoints drop the learned
+  // ones. Errors: as for open(), and nothing has changed.
   Result<bool> set_given(const std::vector<std::string>& names);
   bool set_learned(const std::vector<std::string>& names,
                    const std::function<std::unique_ptr<Channel>(const std::string& name)>& open);

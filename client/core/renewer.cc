@@ -14,8 +14,8 @@ namespace conclave::client {
 namespace {
 
 constexpr std::string_view kKeepAliveMethod = "/etcdserverpb.Lease/LeaseKeepAlive";
-// All renewals share a stream, so one caller's short deadline must not close it for the others.
-constexpr Duration kTimeoutMin = std::chrono::milliseconds(250);
+// All renewals share a stream, so one caller with a short deadline must not end it for the others.
+constexpr Duration kLeastPatience = std::chrono::milliseconds(250);
 constexpr std::size_t kFormerStreamsMax = 4;
 
 }  // namespace
@@ -49,8 +49,8 @@ void Renewer::renew(LeaseId id, Instant deadline, Done done) {
   request.deadline_timer.set(*executor_, deadline,
                              [this, request_id] { deadline_passed(request_id); });
   // Leave a silent server early enough to ask the others before the deadline.
-  request.patience = std::max(std::min(silence_limit_, (deadline - now) / 8), kTimeoutMin);
-  // Wait longer on a slow cluster, but not so long that the lease expires if a member freezes.
+  request.patience = std::max(std::min(silence_limit_, (deadline - now) / 8), kLeastPatience);
+  // A slow cluster gets longer, but the lease must still outlast a member that freezes.
   const Duration needed = std::min(renewal_timeout_.length(now), (deadline - now) / 4);
   request.patience = std::max(request.patience, needed);
   request.silence_timer.set(*executor_, now + request.patience,
@@ -115,7 +115,7 @@ void Renewer::keep(ReconnectingStream::SilentStream silent) {
   close_needless_streams();
 }
 
-// Handles a response on a replaced stream. Only a successful renewal counts; failures are ignored.
+// Only good news is taken from a member that was left.
 void Renewer::received_late(std::uint64_t former, std::string_view bytes) {
   etcdserverpb::LeaseKeepAliveResponse reply;
   if (!reply.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
@@ -159,7 +159,7 @@ void Renewer::close_needless_streams() {
 }
 
 void Renewer::silent(RequestId id) {
-  // A new stream gets the full timeout, even if the request is older than the stream.
+  // A new stream gets the full time, even if the request is older.
   const Instant now = executor_->now();
   const Instant since = stream_.is_open() ? stream_.opened_at() : now;
   Request& request = requests_.at(id);

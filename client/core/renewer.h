@@ -53,7 +53,7 @@ class Renewer {
     Timer silence_timer;
   };
   using RequestId = std::uint64_t;
-  // A stream that was replaced for not responding, and its open requests with their send times.
+  // A stream that was left for its silence, and the requests on it with their times of sending.
   struct Former {
     std::unique_ptr<Stream> stream;
     std::unordered_map<LeaseId, std::deque<std::pair<RequestId, Instant>>> unanswered;
@@ -83,7 +83,7 @@ class Renewer {
   std::unordered_map<LeaseId, std::deque<RequestId>> unanswered_;
   std::map<std::uint64_t, Former> formers_;
   std::uint64_t last_former_ = 0;
-  WriteTimeout renewal_timeout_;  // learns only from responses, not from timeouts
+  WriteTimeout renewal_timeout_;  // learns from responses alone
 
   ReconnectingStream stream_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -22,14 +22,14 @@ constexpr Duration kCheckTimeout = std::chrono::seconds(5);
 constexpr std::string_view kStatusMethod = "/etcdserverpb.Maintenance/Status";
 constexpr std::int64_t kWholeStream = -1;
 constexpr int kTimesPassedOverMax = 3;
-// How often to request progress. A plain watch ends if its revision is compacted, so it asks often.
-// A follower (a watch after a read) can reread, and thousands of idle waiters use those.
+// A gap ends a plain watch. One that follows a read has an owner who can read again, and thousands
+// of idle waiters have only such watches.
 constexpr Duration kPlainProgressInterval = std::chrono::seconds(4);
 constexpr Duration kFollowerProgressInterval = std::chrono::minutes(1);
-// How long to wait for a last progress response from a removed endpoint, which may hang.
+// How long the watches wait for their progress at an endpoint that was taken away. It may hang.
 constexpr Duration kLastProgressTimeout = std::chrono::milliseconds(300);
 
-// Whether the server never reports progress ahead of events. conclaved poses as a current etcd.
+// conclaved gives the version of a current etcd.
 bool has_sound_progress(std::string_view version) {
   std::array<int, 3> numbers{};
   for (int& number : numbers) {
@@ -109,14 +109,14 @@ void WatchHub::prepare_move() {
   if (!can_move()) ask_progress();
 }
 
-// Requests progress first, and moves the watches when the response arrives. Otherwise a quiet watch
-// would resume at an old revision, which may have been compacted.
+// The answer about the progress moves the watches. Without it, a quiet watch would resume at a
+// revision that may have been compacted.
 void WatchHub::endpoints_changed() {
   if (!stream_.is_open() || is_leaving_ || endpoints_->is_in_rotation(stream_.endpoint())) return;
   progress_timer_.set(*executor_, executor_->now() + kLastProgressTimeout, [this] {
     is_leaving_ = false;
     schedule_progress();
-    // If the server never reports progress, plain watches stay with it for as long as it responds.
+    // A server that never tells the progress keeps the plain watches for as long as it answers.
     const bool never_tells = numbering_ == Numbering::by_server || *trusts_progress_ == false;
     const auto is_plain = [](const auto& one) { return one.second.request.seen_revision == 0; };
     if (!never_tells || std::ranges::none_of(entries_, is_plain)) move_to_current_endpoint();
@@ -125,7 +125,7 @@ void WatchHub::endpoints_changed() {
   is_leaving_ = true;
 }
 
-// Whether calls now go to another member, so that no call would notice if the stream's member hung.
+// A failed call takes the client to another member. No call would then notice if this one hung.
 bool WatchHub::is_left_behind() const {
   const Endpoints::Index current = endpoints_->current();
   if (!endpoints_->is_in_rotation(stream_.endpoint())) return true;
@@ -155,8 +155,8 @@ void WatchHub::schedule_progress() {
   progress_timer_.set(*executor_, executor_->now() + kPlainProgressInterval, [this] {
     schedule_progress();
     const auto is_plain = [](const auto& one) { return one.second.request.seen_revision == 0; };
-    // The old member has not reported its progress. Followers can move anyway: if their revision
-    // was compacted, their owners read everything again.
+    // The former member has not told its progress. Followers can do without it: if their revision
+    // was compacted, they read everything again.
     const bool is_unanswered = progress_asked_at_ > caught_up_at_;
     if (is_left_behind() && is_unanswered && std::ranges::none_of(entries_, is_plain))
       return move_to_current_endpoint();
@@ -179,7 +179,7 @@ void WatchHub::ask_progress() {
   stream_.send(request.SerializeAsString());
 }
 
-// The request bypasses the Caller, so that its failure is not reported as a failed call.
+// The question bypasses the Caller, because its failure is no failure of the user's.
 void WatchHub::ask_version() {
   if (is_leaving_) return;  // a call would make a new connection to that endpoint
   endpoints_->channel(stream_.endpoint())
@@ -192,7 +192,7 @@ void WatchHub::ask_version() {
                  *trusts_progress_ = has_sound_progress(reply.version());
                } else if (status.message.starts_with("etcdserver: ") &&
                           judge(status).code == Errc::permission_denied) {
-                 // The etcd releases with faulty progress reports never deny this call.
+                 // The releases with the fault tell their status to everybody.
                  *trusts_progress_ = true;
                }
                if (trusts_progress_->has_value()) ask_progress();
@@ -280,7 +280,7 @@ void WatchHub::stream_dropped() {
   creating_.clear();
   unsent_.clear();
   numbering_ = Numbering::unknown;
-  early_responses_.clear();
+  early_answers_.clear();
   by_server_id_.clear();
   trusts_progress_.reset();
   is_leaving_ = false;
@@ -314,11 +314,11 @@ bool WatchHub::is_repeated_acceptance(const etcdserverpb::WatchResponse& reply) 
 // A refusal has the id -1 from every kind of server, and etcd's proxy may send it ahead of the
 // answers to older creations. So refusals wait until the kind of server is known, or until every
 // open creation is refused. Among themselves, refusals are always in order.
-void WatchHub::learn_numbering(etcdserverpb::WatchResponse response) {
-  if (response.watch_id() >= kFirstId) {
+void WatchHub::learn_numbering(etcdserverpb::WatchResponse answer) {
+  if (answer.watch_id() >= kFirstId) {
     numbering_ = Numbering::by_hub;
     creates_one_at_a_time_ = false;
-  } else if (!response.canceled()) {
+  } else if (!answer.canceled()) {
     numbering_ = Numbering::by_server;
     creates_one_at_a_time_ = true;
     if (creating_.size() > 1) {
@@ -327,13 +327,13 @@ void WatchHub::learn_numbering(etcdserverpb::WatchResponse response) {
       return stream_.open();
     }
   }
-  early_responses_.push_back(std::move(response));
-  if (numbering_ == Numbering::unknown && early_responses_.size() < creating_.size()) {
+  early_answers_.push_back(std::move(answer));
+  if (numbering_ == Numbering::unknown && early_answers_.size() < creating_.size()) {
     return watch_for_silence();
   }
   // A sink may end the stream, or destroy the hub.
   const std::weak_ptr same_stream = trusts_progress_;
-  for (etcdserverpb::WatchResponse& early : std::exchange(early_responses_, {})) {
+  for (etcdserverpb::WatchResponse& early : std::exchange(early_answers_, {})) {
     if (!same_stream.expired()) dispatch(early);
   }
 }
@@ -533,8 +533,8 @@ void WatchHub::on_canceled(WatchId id, const etcdserverpb::WatchResponse& reply)
   stream_.leave_endpoint();
 }
 
-// Older releases of etcd also deny a watch whose token is merely outdated. A read tells that from a
-// missing permission, because the Caller retries the read with new tokens.
+// Older releases of etcd also deny a watch whose token is merely outdated. A read tells the two
+// apart, since the Caller repeats it with new tokens.
 void WatchHub::check_denied(WatchId id) {
   Entry& entry = entries_.at(id);
   entry.phase = Phase::waiting;

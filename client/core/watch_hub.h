@@ -65,8 +65,8 @@ class WatchHub {
   using WatchId = std::int64_t;  // chosen by the hub, the same on every stream, never used twice
   class Handle;
 
-  // A server that numbers watches itself counts from 0. The hub's ids begin far higher, so that a
-  // server's id cannot match a hub's id by chance.
+  // A server that numbers watches itself counts from 0. The hub's ids begin far above that, so that
+  // an id in an answer cannot be one of them by chance.
   static constexpr WatchId kFirstId = WatchId{1} << 32;
 
   // Who chooses the ids that the present stream's answers carry.
@@ -81,7 +81,7 @@ class WatchHub {
     Watch request;
     std::shared_ptr<Sink> sink;
     Phase phase = Phase::waiting;
-    std::int64_t server_id = 0;  // in Phase::standing: the id in the server's responses
+    std::int64_t server_id = 0;  // while it stands: its id in the server's answers
     // The first revision that has not been delivered yet; 0: the watch begins with the next
     // revision, which only the server's answer will tell.
     std::int64_t next_revision = 0;
@@ -89,11 +89,11 @@ class WatchHub {
     std::uint64_t cluster_id = 0;    // of the cluster that has created it
     std::int64_t seen_revision = 0;  // the store has surely had this revision
     bool token_renewed = false;      // since a server last accepted the watch
-    bool is_asked = false;           // it was standing when this stream requested progress
+    bool is_asked = false;           // it stood on this stream at a request for progress
     std::vector<Event> fragments;
-    // When a create request that was sent alone last timed out. A response resets both fields.
+    // When its creation, as the only open one, last got no answer. An answer resets both fields.
     std::optional<Instant> unanswered_at;
-    int times_passed_over = 0;  // such timeouts on a server that accepted other watches
+    int times_passed_over = 0;  // unanswered by a server that had accepted other watches
   };
 
   void end(WatchId id);
@@ -113,7 +113,7 @@ class WatchHub {
 
   void received(std::string_view bytes);
   bool is_repeated_acceptance(const etcdserverpb::WatchResponse& reply) const;
-  void learn_numbering(etcdserverpb::WatchResponse response);
+  void learn_numbering(etcdserverpb::WatchResponse answer);
   void dispatch(etcdserverpb::WatchResponse& reply);
   void on_created(WatchId id, const etcdserverpb::WatchResponse& reply);
   void check_doubted();
@@ -147,14 +147,14 @@ class WatchHub {
   // same until its own server has accepted a watch.
   bool creates_one_at_a_time_ = false;
   // Answers to creations that came while numbering_ was unknown, and are not handled yet.
-  std::vector<etcdserverpb::WatchResponse> early_responses_;
+  std::vector<etcdserverpb::WatchResponse> early_answers_;
   std::map<std::int64_t, WatchId> by_server_id_;  // filled only with Numbering::by_server
   Timer silence_timer_;
   Timer progress_timer_;
   bool is_leaving_ = false;  // the stream's endpoint was removed, and progress_timer_ ends the stay
   Instant progress_asked_at_{};
   Instant caught_up_at_{};  // when the stream opened, or last reported its progress
-  // Whether this stream's server reports progress correctly. nullopt until its version is known.
+  // About the server of the present stream. nullopt: it has not told its version yet.
   std::shared_ptr<std::optional<bool>> trusts_progress_;
   // Watches whose store may have been replaced, each with the newest revision that it has seen. The
   // server that accepted such a watch has reported an older revision, or has made up its header.

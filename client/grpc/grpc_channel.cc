@@ -49,7 +49,7 @@ constexpr int kDialsBeforeReturn = 3;
 constexpr std::size_t kTxnStreamsMax = 4;
 constexpr Duration kLookupPollPause = std::chrono::milliseconds(2);
 // After this time the last known addresses are used, since a renewal may be waiting.
-constexpr Duration kRepeatedLookupTimeout = std::chrono::milliseconds(200);
+constexpr Duration kRepeatedLookupPatience = std::chrono::milliseconds(200);
 constexpr std::string_view kSignOfLife = "/grpc.health.v1.Health/Check";
 
 grpc::ByteBuffer to_buffer(const std::string& bytes) {
@@ -68,9 +68,9 @@ std::string to_string(const grpc::ByteBuffer& buffer) {
   return out;
 }
 
-// If there was no connection, the unsent call has the channel's target as its peer, and ends with
-// one of the error texts below. The peer alone proves nothing: a call that timed out may have no
-// real peer although its request was sent.
+// A call that was never sent, because there was no connection, has the channel's target as its
+// peer, and ends with one of these texts of gRPC's balancer and resolver. The missing peer alone
+// proves nothing: a call that timed out may have none although its request was sent.
 bool was_sent(const grpc::Status& status, const grpc::ClientContext& context) {
   if (status.error_code() != grpc::StatusCode::UNAVAILABLE) return true;
   const std::string peer = context.peer();
@@ -329,8 +329,8 @@ class GrpcChannel final : public Channel {
   bool connected() const override { return is_ready(*channel_); }
 
   void connect(ConnectDone done) override {
-    // New connections can fail while the old one works: DNS may be down, a certificate expired, or
-    // the server full. So one of the attempts probes the abandoned connection.
+    // An open connection can outlive a name server, a certificate or a server's room for new
+    // connections. So one of the attempts goes to the abandoned connection.
     if (!connected() && abandoned_ && ++dials_ > kDialsBeforeReturn && is_ready(*abandoned_)) {
       return probe(std::exchange(abandoned_, nullptr), std::move(done));
     }
@@ -417,20 +417,20 @@ class GrpcChannel final : public Channel {
   // A proxy may accept a connection although no member is behind it, so being ready is not enough.
   bool has_working_connection() const { return has_answered_ && connected(); }
 
-  // Resolves the host in advance and at intervals, because the failure that makes a client switch
-  // to this endpoint may also have taken down a name server.
+  // The failure that sends a client to this endpoint may also have struck a name server. So the
+  // addresses must be known before they are needed.
   void look_up_ahead() {
     target_.refresh();
     const Instant next = executor_->now() + lookup_pauses_.next();
     lookup_timer_.set(*executor_, next, [this] { look_up_ahead(); });
   }
 
-  // Resolves the host again. Calls `found` once `channel_` has addresses, or else `failed`.
+  // Asks for the host's addresses again. Calls `found` once `channel_` has some, or else `failed`.
   void look_up(Instant deadline, const std::function<void()>& found, const ConnectDone& failed) {
     target_.refresh();
     if (has_target_ && !target_.is_looking_up()) return found();
-    const Duration timeout = target_.get() ? kRepeatedLookupTimeout : dial_timeout_;
-    await_lookup(std::min(deadline, executor_->now() + timeout), found, failed);
+    const Duration patience = target_.get() ? kRepeatedLookupPatience : dial_timeout_;
+    await_lookup(std::min(deadline, executor_->now() + patience), found, failed);
   }
   void await_lookup(Instant deadline, const std::function<void()>& found,
                     const ConnectDone& failed) {
@@ -462,8 +462,8 @@ class GrpcChannel final : public Channel {
     });
   }
 
-  // Sends a health check. If `channel` responds while no other connection works, later calls use
-  // `channel`.
+  // Asks for a sign of life. If `channel` answers while no other connection works, later calls
+  // use `channel`.
   void probe(const std::shared_ptr<grpc::Channel>& channel, ConnectDone done) {
     grpc::GenericStub stub(channel);
     start_call_on(
@@ -552,7 +552,7 @@ class GrpcChannel final : public Channel {
   bool wants_next_address_ = false;
   UnaryCall::Registry calls_;
   std::vector<std::weak_ptr<StreamCall>> streams_;
-  std::size_t streams_max_ = 0;  // prune ended streams at this size; a proxy has thousands
+  std::size_t streams_max_ = 0;  // ended ones are pruned at this size: a proxy has thousands
 };
 
 std::string target_of(const Endpoint& endpoint) {
@@ -596,7 +596,7 @@ grpc::ChannelArguments arguments_for(const Endpoint& endpoint, bool tls,
   return arguments;
 }
 
-// When dialing resolved addresses, keeps the host name for certificate checks and for gateways.
+// For a connection to addresses of a host name. Certificates and gateways still go by the name.
 void keep_host_name(grpc::ChannelArguments& arguments, const Endpoint& endpoint, bool tls,
                     const GrpcOptions& options) {
   if (tls && !options.tls.server_name.empty()) return;
@@ -614,7 +614,7 @@ struct GrpcChannelFactory::Impl {
   std::shared_ptr<grpc::ChannelCredentials> tls{};
   Completions completions{executor};
 
-  // Returns the credentials for a new connection, after rereading the TLS files.
+  // For a new connection: made of the files as they are now.
   const std::shared_ptr<grpc::ChannelCredentials>& tls_credentials() {
     if (files.refresh() || !tls) {
       const TlsTexts& texts = files.texts();
@@ -649,7 +649,7 @@ Result<std::unique_ptr<Channel>> GrpcChannelFactory::open(const std::string& end
                    (parsed->scheme == Endpoint::Scheme::none && has_files);
   const std::string& server_name = impl_->options.tls.server_name;
   if (tls) allow_larger_curves(server_name.empty() ? parsed->host : server_name);
-  // Fail only if the files were never usable. Otherwise the client keeps their last good contents.
+  // Once the files were usable, the client goes on with what it has read of them.
   if (const auto& problem = impl_->files.problem(); tls && problem && !impl_->tls) return *problem;
   return std::unique_ptr<Channel>(std::make_unique<GrpcChannel>(
       impl_->executor, impl_->completions, impl_->options.dial_timeout,

@@ -25,8 +25,8 @@ struct GrpcOptions {
 // executor itself.
 class GrpcChannelFactory final : public ChannelFactory {
  public:
-  // Errors: io if a TLS file cannot be read; the message names the file. invalid_argument if only
-  // one of certificate and key is given.
+  // Errors: io: the TLS file that it names cannot be read. invalid_argument: of certificate and key
+  // only one is given.
   static Result<std::unique_ptr<GrpcChannelFactory>> create(LoopExecutor& executor,
                                                             const GrpcOptions& options);
   ~GrpcChannelFactory() override;
@@ -34,7 +34,7 @@ class GrpcChannelFactory final : public ChannelFactory {
   GrpcChannelFactory(const GrpcChannelFactory&) = delete;
   GrpcChannelFactory& operator=(const GrpcChannelFactory&) = delete;
 
-  // Also fails with io if the endpoint uses TLS and a TLS file is unusable.
+  // Errors: also io, for an endpoint with TLS: the file that it names cannot be used.
   Result<std::unique_ptr<Channel>> open(const std::string& endpoint) override;
 
  private:

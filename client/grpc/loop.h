@@ -40,7 +40,7 @@ class LoopExecutor final : public caller_runs::CallerRunsExecutor {
   bool runs_on_this_thread() const override;
   std::shared_ptr<void> keep_in_memory() const override { return owner_.lock(); }
   std::stop_token shutdown_token() const override { return shutdown_.get_token(); }
-  // Sets the object that keep_in_memory() returns. Call this before other threads use the loop.
+  // What keep_in_memory() shares. Set it before another thread can ask.
   void set_owner(std::weak_ptr<void> owner) { owner_ = std::move(owner); }
   bool is_in_forked_child() const;
   // False in a child that was forked while its parent had a loop. The child could make a new loop,
@@ -56,7 +56,7 @@ class LoopExecutor final : public caller_runs::CallerRunsExecutor {
 
   // Call it once, before anything is posted.
   Poller& attach_poller();
-  // Like run_or_post(), but called by the thread that polls gRPC.
+  // run_or_post() for the thread that polls.
   void deliver(Task task);
 
   bool on_loop_thread() const { return std::this_thread::get_id() == thread_.get_id(); }
@@ -101,7 +101,7 @@ class LoopExecutor final : public caller_runs::CallerRunsExecutor {
   std::deque<Queued> tasks_;  // guarded by mutex_, as are the next three
   bool stopping_ = false;
   bool is_busy_ = false;               // a thread runs tasks
-  Instant wakes_at_ = Instant::min();  // when the loop thread next wakes, at the latest
+  Instant wakes_at_ = Instant::min();  // the loop thread, at the latest
 
   // These belong to the thread that has set is_busy_, and otherwise to mutex_.
   using Timers = TimerQueue<Instant, std::pair<TimerId, Task>>;

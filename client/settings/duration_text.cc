@@ -13,8 +13,8 @@ namespace conclave::client {
 namespace {
 
 constexpr double kDay_ms = 86'400'000;
-// The cap on durations. A much longer one would overflow when added to a time in nanoseconds.
-constexpr double kMax_ms = 100 * 365 * kDay_ms;
+// Added to the present in nanoseconds, a much longer time would overflow.
+constexpr double kLongest_ms = 100 * 365 * kDay_ms;
 
 struct TimeUnit {
   std::string_view names;  // each between blanks
@@ -29,7 +29,7 @@ constexpr TimeUnit kTimeUnits[] = {{" ns ", 1e-6},
                                    {" d day days ", kDay_ms},
                                    {" w week weeks ", 7 * kDay_ms}};
 
-// Returns 0 for an unknown unit. Case is ignored, except that "M" is refused: it may mean months.
+// 0: there is no such unit. Capitals are taken, but "M" is a month to many.
 double milliseconds_of(std::string_view unit) {
   if (unit == "M") return 0;
   const std::string word = " " + lower_cased(unit) + " ";
@@ -57,9 +57,9 @@ std::optional<std::chrono::milliseconds> parse_duration(std::string_view text) {
     total_ms += amount * unit_ms;
     text = trimmed(text.substr(unit.size()));
   }
-  // Round a tiny duration up to 1 ms, because many flags take 0 for "off" or "no limit".
+  // To many flags 0 means "not at all" or "no limit", which a short time does not.
   if (total_ms == 0) return std::chrono::milliseconds(0);
-  return std::chrono::milliseconds(std::llround(std::clamp(total_ms, 1.0, kMax_ms)));
+  return std::chrono::milliseconds(std::llround(std::clamp(total_ms, 1.0, kLongest_ms)));
 }
 
 }  // namespace conclave::client

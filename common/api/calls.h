@@ -19,11 +19,11 @@ namespace conclave::api {
 // A new call is an entry here and in AnyCall, and a function that carries it out in
 // replica/submission.cc.
 
-// Whether a call reads, writes or adds data, if that does not depend on its request.
+// What a call does to the store, whatever its request says.
 enum class Effect : std::uint8_t { reads, writes, adds_data };
 
-// A decoded request, the place for its response, and the client's credentials. The caller owns all
-// three, and must keep them alive and unchanged until the call is answered.
+// A decoded request, the place for its answer, and who asks. All belong to the caller, and must
+// stay alive and untouched until the call is answered.
 //
 // A call overrides the functions below if their result depends on its request.
 template <class RequestType, class ResponseType, Effect kEffect = Effect::reads>
@@ -112,13 +112,14 @@ struct StatusCall : Call<etcdserverpb::StatusRequest, etcdserverpb::StatusRespon
   static bool learner_answers(const Request&) { return true; }
 };
 
-// Returns a hash of this member's data, for comparison with the other members' hashes.
+// The hash of the data of the member that gets the call, to be compared with the other members'
+// hashes.
 struct HashKvCall : Call<etcdserverpb::HashKVRequest, etcdserverpb::HashKVResponse> {
   static constexpr const char* kPath = "/etcdserverpb.Maintenance/HashKV";
 };
 
-// Shrinks the file of one member's store. Reads continue meanwhile. Writes continue for as long as
-// they fit in memory.
+// Makes the file of one member's store smaller. Reads go on meanwhile, and writes as long as they
+// find room in memory.
 struct DefragmentCall : Call<etcdserverpb::DefragmentRequest, etcdserverpb::DefragmentResponse> {
   static constexpr const char* kPath = "/etcdserverpb.Maintenance/Defragment";
 };
@@ -200,7 +201,7 @@ struct SnapshotRightCall : Call<etcdserverpb::SnapshotRequest, etcdserverpb::Sna
   static bool learner_answers(const Request&) { return true; }
 };
 
-// Users, roles and their permissions.
+// Users, roles and their rights.
 
 struct AuthEnableCall : Change<etcdserverpb::AuthEnableRequest, etcdserverpb::AuthEnableResponse> {
   static constexpr const char* kPath = "/etcdserverpb.Auth/AuthEnable";
@@ -215,8 +216,8 @@ struct AuthStatusCall : Call<etcdserverpb::AuthStatusRequest, etcdserverpb::Auth
   static constexpr const char* kPath = "/etcdserverpb.Auth/AuthStatus";
 };
 
-// The call itself only reads the password's hash. If the password matches, the member proposes an
-// entry that makes the token known to all members.
+// It only reads the hash of the password. If the password matches, the member proposes an entry
+// that makes the token known to all members.
 struct AuthenticateCall
     : Call<etcdserverpb::AuthenticateRequest, etcdserverpb::AuthenticateResponse> {
   static constexpr const char* kPath = "/etcdserverpb.Auth/Authenticate";

@@ -10,7 +10,7 @@ struct Credentials {
   std::string token{};  // from Authenticate
   std::string
       certificate_name{};  // the common name in its certificate, if that may stand for a user
-  bool is_member = false;  // the member itself reads, and needs no permissions
+  bool is_member = false;  // the member itself reads, and needs no rights
 };
 
 }  // namespace conclave::api

@@ -25,7 +25,7 @@ struct WatchMessage {
   etcdserverpb::WatchResponse decode() const;
 };
 
-// The approximate memory of a watcher whose range has `key_bytes`. The core stores the keys twice.
+// The memory of a watcher with this range, about. The core has the keys twice.
 constexpr std::uint64_t watcher_bytes(std::size_t key_bytes) {
   return 512 + 2 * key_bytes;
 }

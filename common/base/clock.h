@@ -8,7 +8,7 @@
 namespace conclave {
 
 // Linux's CLOCK_BOOTTIME as a std::chrono clock: it never jumps with the wall clock and, other than
-// std::chrono::steady_clock, goes on while the host is suspended, so that a lease's validity
+// std::chrono::steady_clock, goes on while the machine is suspended, so that a lease's validity
 // does not outlive a closed laptop lid.
 //
 // Only drivers call now(). Code that makes decisions is given an Instant as an argument.

@@ -5,7 +5,7 @@
 
 namespace conclave {
 
-// A seeded generator: the same seed gives the same numbers on every platform, which std's
+// A seeded generator: the same seed gives the same numbers on every machine, which std's
 // distributions do not promise. xoshiro256** (Blackman and Vigna, 2018), its state filled by
 // SplitMix64.
 //

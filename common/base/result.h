@@ -97,7 +97,7 @@ auto transform_error(R&& result, F&& change) {
   });
 }
 
-// The members that Result<T> and Result<void> have in common.
+// What a Result has, whether or not its value is void.
 template <class T, class E>
 class Base {
   using Self = Result<T, E>;

@@ -11,7 +11,7 @@
 
 namespace conclave {
 
-// A clock, and tasks that run one at a time: the interface through which client and recipes
+// A clock, and tasks that run one at a time: the port through which the client and the recipes
 // learn the time. A client's loop thread implements it, and a simulation replaces it with virtual
 // time.
 //
@@ -43,7 +43,7 @@ class Executor {
   virtual bool runs_on_this_thread() const { return false; }
 
   // These two let a handle outlive its Client. The pointer keeps the executor and its Store in
-  // memory, but not running. If it is null, their owner must keep them alive.
+  // memory, but not running. It is null if their owner must see to that.
   virtual std::shared_ptr<void> keep_in_memory() const { return nullptr; }
   // Fires within the last task that the executor runs.
   virtual std::stop_token shutdown_token() const { return {}; }

@@ -70,7 +70,7 @@ struct LeaseInfo {
   std::vector<std::string> keys;
 };
 
-// The asynchronous interface to an etcd v3 store, which recipes use. Client::store() gives one
+// Any etcd v3 store, asynchronously: the port on which the recipes run. Client::store() gives one
 // over gRPC; the simulations have others.
 //
 // Threads: call it from the executor's tasks only. Every callback is a task of its own: it runs
@@ -124,7 +124,7 @@ class Store {
   // Null if this store collects neither events nor counters.
   virtual Monitor* monitor() CONCLAVE_LIFETIME_BOUND { return nullptr; }
 
-  // A timeout for writes, estimated from recent latency; 0 if unknown. The recipes
+  // How long a write may need at present, to judge by the recent ones; 0: not known. The recipes
   // give each attempt at least this time, so that they make progress on a slow cluster.
   virtual Duration write_timeout() const { return {}; }
 

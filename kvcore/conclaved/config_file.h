@@ -10,8 +10,8 @@ namespace conclave::server {
 
 struct FileSettings {
   std::vector<std::pair<std::string, std::string>> flags;  // name and value, in the file's order
-  // Keys that resemble no flag; etcd ignores them. A key that resembles a flag goes into `flags`
-  // and is refused later, because a misspelt client-cert-auth must not leave the port open.
+  // Keys that resemble no flag. etcd ignores them. One that does resemble a flag stands in `flags`,
+  // to be refused there: a misspelt client-cert-auth must not leave the port open.
   std::vector<std::string> unknown_keys;
 };
 

@@ -40,7 +40,7 @@ class FlagReader {
   std::vector<std::string> take_notices() { return std::move(notices_); }
 
   bool given(const Flag& flag) const { return given_.contains(flag.name); }
-  // Whether the flag is given with a value other than false.
+  // Whether the flag is given, and with another value than false.
   bool asks_for(const Flag& flag) const {
     return given(flag) && parse_bool(value_of(flag).text) != false;
   }

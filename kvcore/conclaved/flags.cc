@@ -92,7 +92,7 @@ std::string help_text() {
   return text.str();
 }
 
-// Returns the listen URLs in `flag`, or none if the flag is empty.
+// URLs that this server listens on, if any are given.
 std::vector<Url> listen_urls(FlagReader& values, const TextFlag& flag) {
   if (values.get(flag).empty()) return {};
   std::vector<Url> urls = values.urls(flag, parse_client_urls);
@@ -406,7 +406,7 @@ void read_proxy(FlagReader& values, Config& config) {
                .key_file = values.get(kProxyKeyFile)};
 }
 
-// Authentication does not protect the peer port, where a stranger could pose as the Raft leader.
+// A login does not guard the peer port, where a stranger could pose as the Raft leader.
 void read_trust(FlagReader& values, Config& config) {
   config.front.trusts_network = values.get(kTrustNetwork);
   if (config.front.trusts_network) return;
@@ -440,7 +440,7 @@ void read_log(FlagReader& values, Config& config) {
       kLogFormat, {{"console", LogFormat::console}, {"json", LogFormat::json}});
   config.log.outputs.clear();
   for (std::string& output : split_list(values.get(kLogOutputs))) {
-    // In etcd, these two names mean the default output.
+    // In etcd both stand for the default output.
     if (output == "default" || output == "systemd/journal") output = "stderr";
     if (!std::ranges::contains(config.log.outputs, output)) {
       config.log.outputs.push_back(std::move(output));

@@ -13,7 +13,7 @@
 
 namespace conclave::server {
 
-// The settings of `conclaved`, checked as far as possible without changing the host.
+// The settings of `conclaved`, checked as far as possible without changing the machine.
 struct Config {
   NodeOptions node;
   front::FrontOptions front;

@@ -42,7 +42,7 @@ bool is_one_of(std::string_view text, std::string_view choices) {
   return std::ranges::count(split_at(choices, '|'), text) > 0;
 }
 
-// Removes padding and invisible characters from `text`. How depends on Flag::argument.
+// The rule follows from the kind of value that the flag's row names.
 std::string value_as_meant(const Flag& flag, std::string_view text) {
   if (is_one_of(flag.argument, "FILE")) return path_as_meant(text);
   if (is_one_of(flag.argument, "DIR|NAME|TOKEN")) {
@@ -60,7 +60,7 @@ std::string value_as_meant(const Flag& flag, std::string_view text) {
   return list.empty() ? as_list(text) : list;
 }
 
-// Returns a notice for each setting of `flag` that the last setting overrides with another value.
+// The notices about those settings of one flag that differ from the last one, which counts.
 std::vector<std::string> conflicts_among(const Flag& flag, const std::vector<GivenFlag>& settings) {
   std::vector<std::string> notices;
   for (const GivenFlag& setting : settings) {
@@ -125,7 +125,7 @@ class Gatherer {
 
  private:
   GivenFlags flags_;
-  // The operator's settings for each flag, from the lowest precedence to the highest.
+  // What the operator has set for each flag, in rising precedence.
   std::map<std::string, std::vector<GivenFlag>> settings_;
   std::map<std::string, std::string> idle_;  // one line for each flag, however often it is given
 };
@@ -168,7 +168,7 @@ Result<std::vector<Argument>> split(const std::vector<std::string>& arguments) {
   return all;
 }
 
-// etcd's container images define other variables, such as ETCD_CONF_FILE, so ETCD_ gets leeway.
+// Images of etcd have variables of their own, such as ETCD_CONF_FILE, so those get more leeway.
 bool is_misspelt(std::string_view prefix, const std::string& name) {
   const auto nearest = nearest_flag(name);
   if (!nearest || find_flag(*nearest) == nullptr) return false;
@@ -197,9 +197,9 @@ Result<void> take_variables(std::string_view prefix, const Environment& environm
   return {};
 }
 
-// The container images up to release 0.5 ignored ETCD_DATA_DIR, and kept the data in the default
-// directory. Obeying the variable now would switch to another store, which would grant the same
-// locks and fencing tokens again.
+// The images of releases up to 0.5 kept the data in their own directory, whatever ETCD_DATA_DIR
+// said. To follow that variable would replace such a store by another one, which would hand out
+// locks and fences again.
 Result<void> keep_default_data(const Environment& environment, Gatherer& gatherer) {
   const auto fallback = environment.find("CONCLAVE_DEFAULT_DATA_DIR");
   const auto given = gatherer.flags().values.find(kDataDir.name);
@@ -232,8 +232,8 @@ std::vector<GivenFlag> config_files_of(const std::vector<Argument>& arguments,
   return files;
 }
 
-// With a configuration file, flags and variables are ignored, so this logs their names. Fails if
-// one is a security flag that the file does not set. Call this after take_file().
+// With a configuration file, flags and variables are ignored. Names them in the log, since an
+// operator may expect them to count. Refuses a guard that the file, which has been taken, lacks.
 Result<void> note_ignored(const std::string& path, std::vector<Argument> settings,
                           const Environment& environment, Gatherer& gatherer) {
   for (const auto& [variable, text] : environment) {

@@ -29,8 +29,8 @@ struct GivenFlags {
 
 // Collects the flags. If a flag is given several times, the last one counts. The command line takes
 // precedence over CONCLAVE_<NAME>, and that over ETCD_<NAME>. With a --config-file, only the file
-// counts. If two settings of a flag differ, a notice names both. The notice omits the values, which
-// may be secrets.
+// counts. If two settings of a flag differ, a notice names both. It has no values, because a value
+// may be a secret.
 //
 // A container image sets its defaults as CONCLAVE_DEFAULT_<NAME>. Every other setting replaces such
 // a default without a notice, and an empty CONCLAVE_<NAME> turns it off. There is one exception: if
@@ -40,9 +40,10 @@ struct GivenFlags {
 // BOOL takes its value only after "=". Values lose the invisible characters that cannot be meant,
 // such as the CR of a file that was saved on Windows (base/text/input.h).
 //
-// Errors: Errc::invalid_argument, in one line, for an unknown flag or a misspelt variable (with a
-// suggestion), a missing value, an etcd flag for a feature that this server lacks, or a security
-// flag (is_guard_flag) that the file would turn off. Errc::io if the file cannot be read.
+// Errors: Errc::invalid_argument, in one line, for an unknown flag or a misspelt variable, with the
+// most similar known one; for a missing value; for a flag of etcd's that asks for what this server
+// cannot do; for a guard (is_guard_flag) that the file would turn off. Errc::io: the file cannot be
+// read.
 Result<GivenFlags> gather_flags(const std::vector<std::string>& arguments,
                                 const Environment& environment);
 

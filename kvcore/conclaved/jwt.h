@@ -10,8 +10,8 @@ namespace conclave::server {
 
 // JSON web tokens (RFC 7519) with etcd's claims: username, revision and exp. `description` is the
 // value of --auth-token, "jwt,sign-method=ES256,priv-key=FILE,pub-key=FILE,ttl=5m". Without
-// priv-key, this server only verifies tokens from other issuers. A token is valid from its `nbf`
-// on. If the token has the claim `aud`, that claim must include the description's aud=NAME.
+// priv-key tokens are only checked, and others issue them. Their tokens are valid from `nbf` on,
+// and one with the claim `aud` only if that names what the description gives as aud=NAME.
 //
 // Caveat: uses the wall clock, so the clocks of all members and of other issuers of tokens must
 // agree.

@@ -62,7 +62,7 @@ std::atomic<int> unwritten_lines{0};  // of all logs
 std::atomic<Log*> grpc_log{nullptr};
 
 #ifdef CONCLAVE_GRPC_LOGS_TO_ABSEIL
-// Receives the log lines of both gRPC and protobuf.
+// It gets protobuf's lines too.
 class AbseilSink final : public absl::LogSink {
   void Send(const absl::LogEntry& entry) override {
     if (Log* log = grpc_log.load(std::memory_order_acquire)) {
@@ -112,7 +112,7 @@ void take_protobuf_log(bool) {}
 #endif
 
 std::string console_text(std::string_view message, Log::Fields fields) {
-  // A message may quote text from another member, so escape characters that could forge a line.
+  // A message may hold what another member has sent, which must not begin a line of its own.
   std::string text;
   for (const char c : as_utf8(message)) {
     text += is_ascii_control(c) ? formatted("\\x{:02x}", static_cast<int>(c)) : std::string(1, c);

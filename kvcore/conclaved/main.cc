@@ -42,7 +42,7 @@ namespace {
 
 enum ExitStatus { kStopped = 0, kCannotServe = 1, kWrongFlags = 2 };
 
-constexpr std::chrono::seconds kDrainTimeout{5};
+constexpr std::chrono::seconds kDrainPatience{5};
 
 int complain(const Error& error, ExitStatus status = kCannotServe) {
   flush_logs();  // so that the reason is the last line
@@ -159,7 +159,7 @@ std::string peer_urls_of(const Config& config) {
 }
 
 // Waits once, for a signal or for `failure_fd`, which may be -1. Returns the name of a signal that
-// ends the program. Checks the certificates on SIGHUP and when the timeout expires.
+// ends the program. Looks after the certificates at SIGHUP and at the timeout.
 std::optional<std::string> next_signal(int signal_fd, int failure_fd, int timeout_ms,
                                        CertificateMonitor& certificates) {
   pollfd fds[] = {{signal_fd, POLLIN, 0}, {failure_fd, POLLIN, 0}};
@@ -247,20 +247,20 @@ int serve_as_proxy(const Config& config, int signal_fd, Log& log, CertificateMon
   }
   manager.tell("STOPPING=1");
   begin_stopping(*signal, log);
-  (*front)->shutdown(kDrainTimeout);
+  (*front)->shutdown(kDrainPatience);
   (*proxy)->stop();
   log.info("stopped");
   return kStopped;
 }
 
-// Handles signals, health probes and logging while Node::start() waits for other members.
+// Looks after signals, probes and the log while Node::start() waits for other members.
 class StartWait {
  public:
   StartWait(int signal_fd, Log& log, const ServiceManager& manager,
             CertificateMonitor& certificates)
       : signal_fd_(signal_fd), log_(log), manager_(manager), certificates_(certificates) {}
 
-  // See NodeOptions::keeps_waiting. When the first reason arrives, the front starts serving.
+  // See NodeOptions::keeps_waiting. The first reason opens the front.
   bool keeps_waiting(const std::string& reason, front::Front& front) {
     if (!reason.empty() && reason != reason_) {
       handler_.set_reason(reason);
@@ -358,7 +358,7 @@ int serve(Config config, int signal_fd) {
   if (signal) {
     begin_stopping(*signal, log);
     // Start the leadership transfer while the front can still respond to pending proposals.
-    (*front)->shutdown(kDrainTimeout, [&node] { node->begin_stop(); });
+    (*front)->shutdown(kDrainPatience, [&node] { node->begin_stop(); });
   } else {
     log.error("the node failed", {{"error", failure.result().error().message}});
     (*front)->shutdown(std::chrono::seconds(0));

@@ -22,7 +22,7 @@ struct EmbeddedOptions {
   // Zero keeps all.
   std::chrono::seconds history_retention{3600};
   std::uint64_t quota_bytes = std::uint64_t{2} << 30;
-  // While authentication is off, the server serves only this host. With this option, whoever
+  // While authentication is off, the server serves only this machine. With this option, whoever
   // reaches `listen_urls` may read and change everything.
   bool trust_network = false;
 };
@@ -57,6 +57,7 @@ class EmbeddedServer {
 
   EmbeddedServer(EmbeddedServer&&) noexcept;
   EmbeddedServer& operator=(EmbeddedServer&&) noexcept;
+  // stop().
   ~EmbeddedServer();
 
   // For ClientOptions::endpoints, with the ports that were taken.
@@ -65,7 +66,7 @@ class EmbeddedServer {
   // The error that has stopped the server; nullopt while it serves.
   std::optional<Error> failure() const;
 
-  // Refuses new requests, answers those in flight, and makes everything durable. Blocks for some
+  // Refuses new requests, answers those under way, and makes everything durable. Blocks for some
   // seconds at most. A second call does nothing.
   void stop();
 

@@ -29,7 +29,7 @@ class ClientSnapshots::Pieces final : public SnapshotPieces,
       is_reading_ = true;
     }
     const bool runs = owner_.callbacks_.run_in_background([self = shared_from_this(), done] {
-      Piece piece = self->next_chunk();
+      Piece piece = self->next_piece();
       self->mark_idle();
       done(std::move(piece));
     });
@@ -45,7 +45,7 @@ class ClientSnapshots::Pieces final : public SnapshotPieces,
   }
 
  private:
-  Piece next_chunk() {
+  Piece next_piece() {
     Piece piece = writer_.next();
     if (!piece) return piece;
     if (const std::optional<std::string>& bytes = *piece) {

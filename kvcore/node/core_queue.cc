@@ -80,7 +80,7 @@ void CoreQueue::detach() {
   changed_.notify_all();
 }
 
-// The packets are posted as events. The caller calls drive() next, so no wake-up is needed.
+// The packets become events, which the next drive() finds without being woken.
 void CoreQueue::take_input() {
   std::shared_ptr<transport::Inbox> inbox;
   {

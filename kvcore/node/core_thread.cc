@@ -32,7 +32,7 @@ CoreThread::CoreThread(Parts parts, OnFailure on_failure)
       replica_(std::move(parts.replica)),
       client_snapshots_(
           queue_, parts.snapshot_idle_timeout,
-          {[this](std::function<void()> work) { return run_on_response_thread(std::move(work)); },
+          {[this](std::function<void()> work) { return run_on_answer_thread(std::move(work)); },
            [this](std::uint64_t number) {
              if (!failure_) replica_->snapshot_ended(number, true);
            }}),
@@ -62,7 +62,7 @@ CoreThread::CoreThread(Parts parts, OnFailure on_failure)
                                                    post([this, number] { log_persisted(number); });
                                                  },
                                                  report_failure});
-  response_thread_ = std::make_unique<WorkThread>();
+  answer_thread_ = std::make_unique<WorkThread>();
   password_thread_ = std::make_unique<PasswordThread>(
       std::move(parts.passwords), [this](std::uint64_t number, std::optional<std::string> text) {
         post([this, number, text = std::move(text)] {
@@ -106,7 +106,7 @@ void CoreThread::connect_if_due() {
   const raft::ConfigState& members = replica_->raft().config();
   if (!later_links_ || members.voters.size() + members.learners.size() < 2) return;
   // Open the port on another thread, so that threads that wait for the core are not held up.
-  run_on_response_thread([this, options = *std::exchange(later_links_, {})] {
+  run_on_answer_thread([this, options = *std::exchange(later_links_, {})] {
     const Result<void> connected = connect(options, {});
     if (connected) return news_("there is another member: this one listens for it from now on");
     notice_("this member cannot listen for the other one, and has to be restarted: " +
@@ -130,7 +130,7 @@ void CoreThread::stop() {
   thread_.join();
   if (links_ != nullptr) links_->stop();
   links_.reset();
-  response_thread_.reset();
+  answer_thread_.reset();
   password_thread_.reset();
   // Stop the log thread first: the log must hold every entry that the store is about to commit.
   log_thread_.reset();
@@ -181,8 +181,8 @@ void CoreThread::collect_metrics(std::function<void(std::string)> done) {
   if (!posted) done("");
 }
 
-bool CoreThread::run_on_response_thread(std::function<void()> work) {
-  return queue_.unless_closed([&] { response_thread_->run_soon(std::move(work)); });
+bool CoreThread::run_on_answer_thread(std::function<void()> work) {
+  return queue_.unless_closed([&] { answer_thread_->run_soon(std::move(work)); });
 }
 
 void CoreThread::log_persisted(std::uint64_t number) {
@@ -199,7 +199,7 @@ void CoreThread::run() {
     let_go();
   }
   queue_.close(taken_);
-  // The remaining events must still run, because they may open streams or report failures.
+  // These events still have to run: they may open streams or report failures.
   for (const CoreQueue::Event& event : taken_.events) event();
   for (const CoreQueue::Submission& submission : taken_.submissions) {
     submission.done(api::Refusal::stopped);
@@ -243,7 +243,7 @@ CoreThread::Sync CoreThread::sync_here(const Host& host) {
     return Sync::none;
   }
   const std::vector<replica::Output::LogWrite> writes = disk_order_.take_log_writes(false);
-  if (has_answered_ && host.flush) host.flush();  // so that responses do not wait for this sync
+  if (has_answered_ && host.flush) host.flush();  // or they would wait for this sync
   const std::uint64_t number = queue_.begin_sync();
   const std::optional<std::uint64_t> persisted = log_thread_->write_here(writes);
   if (!queue_.end_sync(number)) {
@@ -265,7 +265,7 @@ void CoreThread::let_go() {
     } else if (const auto deadline = replica_->next_deadline()) {
       next_step = std::min(next_step, now + (*deadline - BootClock::now()));
     }
-    // The core is not notified when memory for a response becomes free, so it polls.
+    // Nothing tells the core that a response has room again.
     constexpr std::chrono::milliseconds kRoomPause{2};
     if (replica_->has_long_reads()) next_step = std::min(next_step, now + kRoomPause);
   }
@@ -342,11 +342,11 @@ void CoreThread::give_up_abandoned() {
 
 void CoreThread::tick(Instant now) {
   const bool was_behind = replica_->stall().is_behind;
-  if (links_ != nullptr) links_->report_chunks(*replica_);
+  if (links_ != nullptr) links_->report_pieces(*replica_);
   replica_->tick(now);
   // Streams end with `unhealthy`, because etcd's Go client then resumes its watches at another
-  // member; after `no_leader` it would give up. Streams are also closed on the tick that ends a
-  // stall, because WatchSinks::open() has left new streams inactive since the previous tick.
+  // member. After `no_leader` it would end them. The last tick of a stall ends the streams that
+  // WatchSinks::open() has held back since the tick before.
   if (was_behind || replica_->stall().is_behind) watch_sinks_.close_all(api::Refusal::unhealthy);
   if (status_.is_cut_off) barrier_.raise();
   status_.report_changes(*replica_, notice_);
@@ -377,7 +377,7 @@ void CoreThread::update_marks() {
   }
 }
 
-// Checking at each sync would slow down every write, so a deleted directory is noticed a bit late.
+// A check in each sync would slow down every write. So a member goes on for a moment.
 void CoreThread::check_directory(Instant now) {
   constexpr Duration kPause = std::chrono::milliseconds(250);
   if (now - directory_checked_at_ < kPause || is_checking_directory_.exchange(true)) return;
@@ -411,7 +411,7 @@ void CoreThread::answer(replica::Output& output) {
     free_slots_.push_back(answer.id);
     Done done = std::exchange(slots_[answer.id].done, nullptr);
     if (is_encoded_apart(answer, std::exchange(slots_[answer.id].room, nullptr))) {
-      response_thread_->run_soon([done = std::move(done), reply = answer.reply] { done(reply); });
+      answer_thread_->run_soon([done = std::move(done), reply = answer.reply] { done(reply); });
     } else {
       done(answer.reply);
     }
@@ -439,8 +439,8 @@ void CoreThread::take_arrived(std::shared_ptr<ArrivedSnapshot> arrived) {
                              BootClock::now());
 }
 
-// Runs `see_to_files` on the store's thread. The next snapshot may arrive only afterwards, because
-// it uses the same file names.
+// Runs `see_to_files` on the store's thread. Only then may another snapshot arrive, since its files
+// have the same names.
 void CoreThread::end_arrival(std::function<Result<void>()> see_to_files) {
   store_thread_->run_soon([this, arrived = std::exchange(arrived_, {}),
                            see_to_files = std::move(see_to_files)]() mutable -> Result<void> {

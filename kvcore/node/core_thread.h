@@ -93,7 +93,7 @@ class CoreThread final : public Node {
 
   bool post(CoreQueue::Event event) { return queue_.post(std::move(event)); }
   // False once the core has ended: the work is dropped.
-  bool run_on_response_thread(std::function<void()> work);
+  bool run_on_answer_thread(std::function<void()> work);
 
   void run();
   bool finished();
@@ -141,7 +141,7 @@ class CoreThread final : public Node {
                           [this] { return reported_accounts_; }};
   bool stopping_ = false;
   bool ignores_peers_ = false;  // messages from other members are ignored
-  bool has_answered_ = false;   // this drive() has produced responses or watch events
+  bool has_answered_ = false;   // in this drive(); watch events count
   CoreQueue::Work taken_;
   replica::DiskOrder disk_order_;
   std::vector<Abandoned> abandoned_;
@@ -168,7 +168,7 @@ class CoreThread final : public Node {
   std::unique_ptr<wal::Disk> disk_;
   std::unique_ptr<StoreThread> store_thread_;
   std::unique_ptr<LogThread> log_thread_;
-  std::unique_ptr<WorkThread> response_thread_;  // encodes long responses, reads snapshots
+  std::unique_ptr<WorkThread> answer_thread_;  // encodes long responses, reads snapshots
   std::unique_ptr<PasswordThread> password_thread_;
   std::mutex stop_mutex_;
   std::thread thread_;

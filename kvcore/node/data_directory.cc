@@ -28,7 +28,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// A log below --wal-dir contains this file, which holds the path of the log's data directory.
+// In a log that lies elsewhere: the file with the path of its data directory.
 constexpr char kOwnerFile[] = "data-directory";
 
 std::string full_path(const std::string& path) {
@@ -94,7 +94,7 @@ bool surely_has_no_segment(const std::string& log) {
 using FileStatus = struct stat;
 constexpr gid_t kNoGroup = 65534;
 
-// Returns the first component of `path` that root does not own; with `is_link`, the first symlink.
+// The first part of `path` that is not root's; with `is_link`, the first such link.
 std::optional<FileStatus> foreign_part_of(const fs::path& path, bool is_link) {
   fs::path way;
   for (const fs::path& part : path) {
@@ -105,7 +105,7 @@ std::optional<FileStatus> foreign_part_of(const fs::path& path, bool is_link) {
   return std::nullopt;
 }
 
-// Also returns true if the directory cannot be searched completely.
+// A directory that cannot be searched to its end counts too.
 bool may_contain_foreign_link(const std::string& path) {
   std::error_code error;
   for (fs::recursive_directory_iterator entry(path, error); !error; entry.increment(error)) {
@@ -131,7 +131,7 @@ std::optional<FileStatus> owner_to_act_as(const std::string& path, bool is_repai
   return std::nullopt;
 }
 
-// Turns a permitted capability on or off for this thread. Returns whether it was on before.
+// Sets whether this thread uses a capability, if it may have it. Returns whether it did before.
 bool use_capability(int capability, bool is_used) {
   __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
   std::array<__user_cap_data_struct, 2> sets{};
@@ -208,7 +208,7 @@ Result<std::vector<DataDirectory::PlacedLog>> DataDirectory::logs_below(
   for (const std::string& name : *names) {
     if (!name.starts_with("log-")) continue;
     const fs::path place = fs::path(elsewhere) / name;
-    // A log that cannot be read belongs to another user, and is skipped.
+    // One that cannot be read is another user's.
     const Result<std::optional<std::string>> metadata = wal::read_metadata(disk, place);
     const std::string bytes = metadata ? metadata->value_or("") : "";
     if (bytes.empty()) continue;
@@ -227,9 +227,9 @@ Result<void> DataDirectory::place_log(const std::string& elsewhere) const {
   const fs::path target = fs::absolute(elsewhere, error);
   if (error) return failed("cannot look at " + elsewhere, error);
   wal::PosixDisk disk;
-  // Under AsDataOwner, regain root's write access if root owns every component of the path.
-  const bool had_permissions = use_capability(CAP_DAC_OVERRIDE, true);
-  if (foreign_part_of(target, /*is_link=*/false)) use_capability(CAP_DAC_OVERRIDE, had_permissions);
+  // Under AsDataOwner, root uses its own rights for a path in which no other user has a say.
+  const bool had_rights = use_capability(CAP_DAC_OVERRIDE, true);
+  if (foreign_part_of(target, /*is_link=*/false)) use_capability(CAP_DAC_OVERRIDE, had_rights);
   const Result<void> made = disk.make_directory(target);
   // Takes the first free name. Other directories may belong to another member, to a log that was
   // put aside, or to a start that failed.
@@ -238,7 +238,7 @@ Result<void> DataDirectory::place_log(const std::string& elsewhere) const {
     place = target / ("log-" + std::to_string(number));
     if (fs::create_directory(place, error) || error) break;
   }
-  use_capability(CAP_DAC_OVERRIDE, had_permissions);
+  use_capability(CAP_DAC_OVERRIDE, had_rights);
   if (!made) return made.error();
   if (error) return failed("cannot make " + place.string(), error);
   if (Result<void> named = write_synced(place / kOwnerFile, full_path(path_)); !named) return named;
@@ -274,7 +274,7 @@ std::function<Result<void>()> DataDirectory::presence_check() const {
   if (::stat(directory.log().c_str(), &first) != 0) return [] { return Result<void>(); };
   return [directory, first]() -> Result<void> {
     const std::string log = directory.log();
-    // The log keeps its directory open, so the inode number cannot be reused.
+    // The log keeps its directory open, so no other gets that inode.
     struct stat now {};
     const bool is_other = ::stat(log.c_str(), &now) == 0
                               ? now.st_dev != first.st_dev || now.st_ino != first.st_ino
@@ -453,9 +453,9 @@ AsDataOwner::AsDataOwner(const std::string& path, bool is_repair) {
   int parent_death_signal = 0;  // the kernel clears this signal when the ids change
   ::prctl(PR_GET_PDEATHSIG, &parent_death_signal);
   ::syscall(SYS_setgroups, 0, nullptr);  // the library's function would change all threads
-  // The owner need not be in the file's group, and must not get the permissions of root's group.
+  // The owner need not be in the file's group, and must not get the rights of root's group.
   ::setfsgid(owner->st_gid != 0 ? owner->st_gid : kNoGroup);
-  ::setfsuid(owner->st_uid);  // this drops root's permissions to files
+  ::setfsuid(owner->st_uid);  // this drops root's rights to files
   use_capability(CAP_DAC_READ_SEARCH, true);
   ::prctl(PR_SET_PDEATHSIG, parent_death_signal);
 }

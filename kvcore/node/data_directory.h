@@ -13,7 +13,7 @@
 
 namespace conclave::server {
 
-// The marker files in a data directory; see the list below.
+// The files below whose mere presence says something.
 enum class Mark : std::uint8_t { removed, alone, restoring, repairing, halted, revision };
 
 // The files in a member's data directory, and the operations on them that must survive a crash at
@@ -53,7 +53,7 @@ class DataDirectory {
   // nowhere, since its disk may only not be mounted.
   Result<std::optional<std::string>> read_log_metadata() const;
   Result<bool> has_store() const;
-  // Whether any file exists that a member creates only after its log.
+  // Whether there is any file that a member writes only after its log.
   Result<bool> has_later_files() const;
 
   // The logs that place_log() has made below `elsewhere`, for any member.
@@ -69,12 +69,12 @@ class DataDirectory {
   // Makes a directory for a new log below `elsewhere`, which is created if absent, and links to it.
   // An existing log stays where it is.
   Result<void> place_log(const std::string& elsewhere) const;
-  // Returns a check that fails with Errc::io if the log or the store was deleted or moved while the
-  // member runs. Writes to the open files would still succeed, but be lost at exit. A path that
-  // cannot be examined counts as present, and so does a log that is not on a real disk.
+  // Returns a check that fails with Errc::io if log or store were deleted or moved under a running
+  // member. Writes to the open files would go on succeeding, and all be lost with the process. A
+  // part that only cannot be looked at counts as present, as does a log that is on no real disk.
   //
-  // Create the check after the log is open. Run it on the thread that exchanges the store's files,
-  // so that it never sees a half-finished exchange.
+  // Make the check once the log is open. Run it on the thread that exchanges the store's files, so
+  // that it never sees them half-way.
   std::function<Result<void>()> presence_check() const;
 
   Result<void> clear_incoming() const;
@@ -99,7 +99,7 @@ class DataDirectory {
     return write_durably(path_of(mark), std::to_string(number) + "\n");
   }
   Result<void> clear(Mark mark) const { return remove_durably(path_of(mark)); }
-  // Records the revision only if it was ever bumped. Ignores errors, such as a full disk.
+  // Only if revisions were ever skipped. Ignores errors, so that a full disk stops no start.
   void record_revision(std::int64_t revision) const;
   Result<void> mark_banished(const std::string& reason) const {
     return write_durably(path_of(Mark::removed), reason);
@@ -108,7 +108,7 @@ class DataDirectory {
   std::string banishment() const;
   // Sets `alone`, and clears `removed` and `halted`.
   Result<void> mark_alone() const;
-  // Sets `repairing`. An existing mark is not rewritten, so a crash cannot lose it.
+  // Sets `repairing`, without a moment in which a mark that was there is missing.
   Result<void> mark_repairing() const;
   // Moves log and store to damaged-N, durably, and returns its path. From then on the mark
   // `repairing` is set.
@@ -127,16 +127,16 @@ class DataDirectory {
   const std::string path_;
 };
 
-// Fails with Errc::refused if `path` goes through a non-root user's symlink to another user's file.
+// Errc::refused if `path` passes a link of another user than root, and ends at what is not theirs.
 Result<void> check_links_to(const std::string& path);
 
-// While this object lives, a process that runs as root writes files as the user who owns the data
-// at `path`, or a symlink in that path. This affects this thread and new threads. So new files
-// belong to that user, and the user's symlinks cannot redirect root's writes. Root can still read.
+// While this object lives, root has only the write rights of the user who owns the data at `path`,
+// or a link on the way, in this thread and in new ones. So new files belong to that user, whose
+// links lead to nothing that they could not change themselves. Root can still read its keys.
 //
-// Does nothing if the process is not root, or if the system forbids it. Unless there is such a
-// symlink, root also stays root in two cases: root owns the data; or there are no data yet,
-// `is_repair` (a force or a restore) is false, and the owner is not the systemd unit's user.
+// It does nothing for other users, or where the system forbids it. Unless the user has put a link
+// there, root also stays root if the data are root's, or if there are none yet and neither
+// `is_repair` (a force or a restore) nor the user is that of the systemd unit.
 class AsDataOwner {
  public:
   AsDataOwner(const std::string& path, bool is_repair);
@@ -144,7 +144,7 @@ class AsDataOwner {
   ~AsDataOwner();
 
  private:
-  std::optional<std::vector<gid_t>> former_groups_;  // nullopt if the ids were not changed
+  std::optional<std::vector<gid_t>> former_groups_;  // empty: nothing was changed
 };
 
 }  // namespace conclave::server

@@ -86,8 +86,8 @@ Result<ClusterDescription> ask_others(const NodeOptions& options,
   // Wait for a response that lists this member. A peer may omit it because the peer lags behind or
   // has not received its first snapshot.
   Result<ClusterDescription> best = Error{Errc::unavailable, "no description"};
-  const auto is_enough = [&](const std::string& response) {
-    Result<ClusterDescription> told = decode_description(response);
+  const auto is_enough = [&](const std::string& answer) {
+    Result<ClusterDescription> told = decode_description(answer);
     const bool knows =
         told && replica::find_by_peer_urls(told->membership, options.peer_urls) != nullptr;
     if (!best || knows || (told && best->membership.empty())) best = std::move(told);

@@ -25,7 +25,7 @@ using front::WatchStream;
 // The most that NodeOptions::max_request_bytes may be.
 inline constexpr std::uint64_t kHighestRequestLimitBytes = std::uint64_t{1} << 30;
 
-// Callbacks with which the embedding program interprets the names of roles. Each may be empty.
+// Lets the program around a node give a meaning to the names of roles. Each function may be empty.
 // They are called on the thread that drives the node, and must not block.
 struct RoleHooks {
   // Gets the names of all roles: before the node opens a port, and after each change of the
@@ -120,7 +120,7 @@ class Node : public RequestHandler, public Driven {
   // other member has answered to replace them).
   static Result<std::unique_ptr<Node>> start(NodeOptions options, OnFailure on_failure);
 
-  // Refuses new requests, while those in flight are still answered. A leader hands its leadership
+  // Refuses new requests, while those under way are still answered. A leader hands its leadership
   // over. Does not block. Call it before closing the front; stop() does the same.
   virtual void begin_stop() = 0;
 

@@ -14,11 +14,11 @@ namespace conclave::server {
 
 // Hashes and checks passwords for the replica, so that other requests need not wait for that.
 //
-// bcrypt cannot be interrupted, and each step of its cost doubles its time. So each cost in use has
-// its own thread, which serves users round-robin. Passwords that have matched before use a separate
-// thread. A login waits for at most one hash of each other user with the same cost.
+// bcrypt cannot be interrupted, and each step of its cost doubles its time. So each cost that
+// occurs has a thread of its own, on which users take turns, and passwords that have matched before
+// have another. A login waits only for one hash of each other user with the same cost.
 //
-// Only one thread at a time may call the methods.
+// Threads: one at a time.
 class PasswordThread {
  public:
   using Job = replica::Output::PasswordJob;
@@ -30,8 +30,8 @@ class PasswordThread {
   // jobs whose deadline has passed, nor after the destructor has returned.
   using Done = std::function<void(std::uint64_t number, std::optional<std::string> text)>;
 
-  // A hash of this cost takes about a minute. Logins against costlier hashes fail, unless the
-  // member is configured for that cost. Otherwise any login could occupy a processor for days.
+  // A hash of this cost takes about a minute. No password fits a costlier one, unless the member
+  // makes such hashes itself: one login, by anybody, would keep a processor busy for up to days.
   static constexpr int kCostMax = 20;
 
   PasswordThread(Options options, Done done);

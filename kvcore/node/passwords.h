@@ -32,7 +32,7 @@ class PasswordChecker {
   std::string digest_of(const std::string& password) const;
   bool was_accepted(const std::string& digest, const std::string& hash) const;
 
-  const std::string secret_;  // random, and different in each process
+  const std::string secret_;  // of this process
   mutable std::mutex mutex_;
   std::unordered_map<std::string, std::string>
       accepted_;  // the digest of the password, by its hash

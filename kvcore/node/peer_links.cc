@@ -135,7 +135,7 @@ void PeerLinks::note_standing(const replica::Replica& replica) {
   applied_.store(replica.state().applied_index(), std::memory_order_release);
 }
 
-void PeerLinks::report_chunks(replica::Replica& replica) const {
+void PeerLinks::report_pieces(replica::Replica& replica) const {
   for (const auto& [id, traffic] : links_->traffic()) {
     if (traffic->has_bulk_bytes.exchange(false)) replica.piece_arrived(id);
   }

@@ -57,8 +57,8 @@ class PeerLinks final : private transport::Events {
   // Updates what description() says about this member. Call it before the replica's messages are
   // sent: a member that has asked for votes must not be described as one that is still founding.
   void note_standing(const replica::Replica& replica);
-  // Tells the replica which peers have sent chunks of long messages. Call this before each tick.
-  void report_chunks(replica::Replica& replica) const;
+  // Tells the replica from whom pieces of long messages have arrived. Call it before each tick.
+  void report_pieces(replica::Replica& replica) const;
   void send(std::vector<replica::Output::PeerMessage> messages);
   void send_snapshot(replica::Output::Snapshot snapshot,
                      std::shared_ptr<const mvcc::Storage> storage);

@@ -8,7 +8,7 @@ struct evp_md_ctx_st;  // OpenSSL's EVP_MD_CTX
 
 namespace conclave::server {
 
-// Computes the SHA-256 of bytes that arrive in chunks.
+// Computes the SHA-256 of bytes that arrive in pieces.
 class Sha256 {
  public:
   Sha256();

@@ -18,7 +18,7 @@ class SnapshotSeal {
     size_ += bytes.size();
   }
 
-  // Returns the trailer for the bytes that were added. Call this only once.
+  // Returns these bytes for everything that was added. Call it once.
   std::string end() {
     std::string seal((kPageBytes - size_ % kPageBytes) % kPageBytes, '\0');
     hash_.add(seal);
@@ -32,7 +32,7 @@ class SnapshotSeal {
   std::uint64_t size_ = 0;
 };
 
-// Checks the hash at the end of such a snapshot, in whatever chunks the snapshot arrives.
+// Checks the hash at the end of such a snapshot, in whatever pieces the snapshot arrives.
 class SealCheck {
  public:
   void add(std::string_view bytes) {

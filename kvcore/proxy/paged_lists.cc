@@ -49,21 +49,21 @@ void PagedLists::begin(const api::RangeCall& call, api::ResponseRoom& room, Done
 }
 
 void PagedLists::read(Id id, List& list) {
-  bytes_in_flight(list) += list.expected_bytes;
+  bytes_under_way(list) += list.expected_bytes;
   list.page = std::make_unique<etcdserverpb::RangeResponse>();
   const api::RangeCall page{{&list.request, list.page.get(), list.call.credentials}};
   reader_.read(list.stage == Stage::whole ? list.call : page,
                [this, id](const api::Outcome& outcome) { answered(id, outcome); });
 }
 
-std::uint64_t& PagedLists::bytes_in_flight(const List& list) {
+std::uint64_t& PagedLists::bytes_under_way(const List& list) {
   const bool is_long = list.stage == Stage::whole && list.expected_bytes > kListPageBytes;
   return is_long ? whole_bytes_ : page_bytes_;
 }
 
 void PagedLists::answered(Id id, const api::Outcome& outcome) {
   List& list = lists_.at(id);
-  bytes_in_flight(list) -= list.expected_bytes;
+  bytes_under_way(list) -= list.expected_bytes;
   const std::unique_ptr<etcdserverpb::RangeResponse> page = std::move(list.page);
   if (list.stage == Stage::whole) return end(id, outcome);
   if (outcome) return take_page(id, list, *page);
@@ -138,7 +138,7 @@ void PagedLists::go_on() {
     List& list = found->second;
     // Short lists wait neither for memory nor for the pages of long ones.
     const bool is_short = list.bytes + list.expected_bytes < kListPageBytes / 8;
-    const bool has_turn = bytes_in_flight(list) <= kListPageBytes;
+    const bool has_turn = bytes_under_way(list) <= kListPageBytes;
     if (is_short || (has_turn && list.room->ask() == api::ResponseRoom::Verdict::go)) {
       read(id, list);
     } else if (executor_.now() - list.waits_since > kListTimeout) {

@@ -66,7 +66,7 @@ class PagedLists {
   void take_page(Id id, List& list, const etcdserverpb::RangeResponse& page);
   void read_whole(Id id, List& list);
   void wait(Id id, List& list);
-  std::uint64_t& bytes_in_flight(const List& list);
+  std::uint64_t& bytes_under_way(const List& list);
   void go_on();
   void end(Id id, const api::Outcome& outcome);
 

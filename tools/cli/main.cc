@@ -32,7 +32,7 @@ std::span<char> command_line(int argc, char** argv) {
   return {argv[0], end};
 }
 
-// Exports the namespace and related flags, so that a `conclave` in a hook uses the same keys.
+// Every program that we start inherits these, so a `conclave` in a hook works on the same keys.
 void export_inherited_flags(const conclave::cli::Arguments& arguments) {
   using namespace conclave::cli;  // NOLINT: the command's own main
   const auto set = [](const std::string& name, const std::string& value) {
@@ -48,7 +48,7 @@ void export_inherited_flags(const conclave::cli::Arguments& arguments) {
   std::string file =
       process_variable(kSettingsFileVariable).value_or(conclave::client::kClientSettingsPath);
   std::error_code missing;
-  // Make the path absolute, because a child process may change its directory.
+  // The program may change its directory.
   if (!file.starts_with('/') && std::filesystem::is_regular_file(file, missing)) {
     file = std::filesystem::absolute(file, missing);
     set(kSettingsFileVariable, file);
@@ -78,7 +78,7 @@ int main(int argc, char** argv) {
     if (arguments->help_is_short && !command.empty()) {
       const std::string text = short_help_text(all_verbs(), command);
       if (!arguments->help_error) return print(text);
-      // Use stderr, because stdout may be redirected to a file that was meant for COMMAND's output.
+      // The program's output may be redirected into a file, which must not get the help.
       std::fputs(text.c_str(), stderr);
       return fail(*arguments->help_error);
     }

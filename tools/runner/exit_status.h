@@ -8,13 +8,13 @@ namespace conclave {
 // numbers; a line on stderr then says that the status is the command's.
 enum class ExitStatus : int {
   success = 0,
-  failed = 1,            // the store refused, or an operation on this host failed
+  failed = 1,            // the store refused, or an operation on this machine failed
   tasks_failed = 119,    // a worker has found its queue empty, except for failed tasks
   timed_out = 120,       // the lock or the leadership was not acquired in time
-  lost = 121,            // the lock or leadership was lost; the command was terminated
+  lost = 121,            // it was lost while it was held; the command has been ended
   unreachable = 122,     // no server answered, or it is unknown whether the request was carried out
   usage = 123,           // the command line is wrong
-  overtime = 124,        // --max-runtime passed, or leftover processes were terminated
+  overtime = 124,        // the command was ended after --max-runtime, or its leftovers were
   worker_unfit = 125,    // a worker has reached --exit-after-failures
   cannot_execute = 126,  // the command exists but cannot be run
   not_found = 127,       // there is no such command
@@ -38,7 +38,7 @@ constexpr ExitStatus status_of(Errc code) {
   }
 }
 
-// Whether a command's own exit status could be mistaken for one of conclave's statuses.
+// Whether a command's own exit status could be taken for one of ours.
 constexpr bool is_ambiguous(int command_status) {
   return command_status >= static_cast<int>(ExitStatus::timed_out) &&
          command_status <= static_cast<int>(ExitStatus::usage);

@@ -56,7 +56,7 @@ bool is_readable_by_all(const fs::path& path, mode_t mode) {
   std::string list(XATTR_SIZE_MAX, '\0');
   const ssize_t size = ::getxattr(path.c_str(), kPosixList, list.data(), list.size());
   if (size < 0) return errno == ENODATA || errno == ENOTSUP;
-  // The ACL has a 4-byte version, then 8-byte entries whose third byte holds the permissions.
+  // A version of 4 bytes, then entries of 8, whose third byte has the rights.
   for (std::size_t at = 4 + 2; at < static_cast<std::size_t>(size); at += 8) {
     if ((list[at] & S_IROTH) == 0) return false;
   }
@@ -110,7 +110,7 @@ Result<void> take_after(int file, const fs::path& path, const struct stat& old) 
   return {};
 }
 
-// Looks up a user or group by name with getpwnam_r() or getgrnam_r(), or else parses a number.
+// By name with getpwnam_r() or getgrnam_r(), or else as a number.
 template <class Entry, class Find>
 std::optional<unsigned> account_id(const std::string& name, Find find, unsigned Entry::*id) {
   constexpr std::size_t kEntryBytesMax = std::size_t{1} << 20;  // a group lists its members
@@ -278,7 +278,7 @@ Result<void> write_successor(const fs::path& fresh, const fs::path& old, std::st
   fs::remove(fresh, ignored);
   const int file =
       ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, replaces ? 0600 : 0666);
-  // Errors name the user's file. With the random temporary name, each repeat would look new.
+  // Errors name the user's file. The other name differs each time, so they would all look new.
   if (file < 0) return cannot_write(old, errno);
   Result<void> good = replaces ? take_after(file, old, before) : Result<void>();
   if (good) return fill(file, old, bytes);

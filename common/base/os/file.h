@@ -41,8 +41,8 @@ struct FilePlace {
 // Errors: io: it is a directory, or links lead nowhere.
 Result<FilePlace> find_place(const std::filesystem::path& path);
 
-// Returns a new hidden name beside `old`, for the file that will replace it. The name is unique, so
-// no process can rename a file that another process is still writing or checking.
+// A new hidden name beside `old`, for its successor. No other process gets the same name, so none
+// can rename a file that another one is still writing or checking.
 std::filesystem::path successor_path(const std::filesystem::path& old);
 
 // Checks that a successor can be made beside `old`, by making and removing one: for root, access()

@@ -9,8 +9,8 @@
 namespace conclave {
 namespace {
 
-// The terminal sends keyboard signals (^C) to the whole foreground group, so the child has already
-// received them.
+// The terminal sends the signals of its keys (^C) to the whole foreground group, so the child has
+// them already.
 bool has_reached_child(const siginfo_t& info) {
   return info.si_code == SI_KERNEL && info.si_signo != SIGHUP;
 }

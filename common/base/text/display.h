@@ -10,7 +10,7 @@
 
 #include "conclave/base/clock.h"
 
-// Helpers that format parts of messages for users.
+// Pieces of messages for people.
 namespace conclave {
 
 // The text with "?" for control characters, which could steer the reader's terminal.

@@ -46,7 +46,7 @@ std::vector<std::string> url_texts(const std::vector<Url>& urls);
 // True for "localhost" and for IP addresses: hosts that a server can bind to without a resolver.
 bool is_bindable_host(const std::string& host);
 
-// True for the addresses that mean "every address of this host".
+// True for the addresses that mean "every address of this machine".
 bool is_wildcard_host(const std::string& host);
 
 // The URL that clients are told for a socket that listens on `url`. Clients cannot connect to a

@@ -13,9 +13,9 @@ namespace conclave::front {
 // Passes the responses of a watch stream from the core to a call, on the call's thread. The core
 // may hold the sink for longer than the call exists, so the call calls forget() when it ends.
 //
-// `Call` must have take(WatchBatch) and the constant kAsksWhenTold, which is true if take() sends
-// further requests to the stream. That is forbidden inside deliver(), so each batch is then posted
-// to the mailbox instead of being passed directly.
+// `Call` has take(WatchBatch) and the constant kAsksWhenTold, which says whether take() makes
+// further requests of the stream. deliver() does not allow such requests, so these calls get each
+// batch later, as posted work.
 template <class Call>
 class CallSink final : public WatchSink, public std::enable_shared_from_this<CallSink<Call>> {
  public:

@@ -34,7 +34,7 @@ class OpenCall : public boost::intrusive::list_base_hook<
     Time deadline = Time::max();  // when the client stops waiting
   };
 
-  // Ends the call with `reason` without waiting for the handler's response. Responses that were
+  // Ends the call with `reason` without waiting for the handler's answer. Responses that were
   // already passed to the session are still sent.
   virtual void give_up(api::Refusal reason) = 0;
 

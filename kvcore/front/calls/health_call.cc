@@ -10,7 +10,7 @@ namespace conclave::front {
 namespace {
 
 // grpc.health.v1: reports the health of the server as a whole, which is SERVING until the server
-// ends. Check is answered once; Watch gets a second response when the server ends.
+// ends. Check is answered once; Watch gets a second answer when the server ends.
 class HealthCall final : public GrpcCall {
  public:
   enum class Method { check, watch };

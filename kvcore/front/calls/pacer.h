@@ -17,7 +17,7 @@ class Pacer {
  public:
   using Work = std::function<void()>;
 
-  // `response_cost`: the average time between two responses, over all streams, that the host can
+  // `response_cost`: the average time between two responses, over all streams, that the machine can
   // sustain.
   Pacer(Timers& timers, Clock::duration response_cost)
       : timers_(timers), response_cost_(response_cost) {}

@@ -84,24 +84,24 @@ class TxnBatchCall final : public TxnCarrier {
         std::ranges::find_if(txns_, [&](const auto& one) { return one.get() == &txn; });
     if (!status) txn.body_ = {};
     const std::string first =
-        status ? txn.body_.take_chunk().substr(kFrameHeadBytes) : std::string(status.text());
+        status ? txn.body_.take_piece().substr(kFrameHeadBytes) : std::string(status.text());
     const std::size_t rest_bytes = txn.body_.size();
-    append_le(responses_, static_cast<std::uint8_t>(own - txns_.begin()));
-    append_le(responses_, static_cast<std::uint8_t>(status.code()));
-    append_le(responses_, static_cast<std::uint32_t>(first.size() + rest_bytes));
-    responses_ += first;
+    append_le(answers_, static_cast<std::uint8_t>(own - txns_.begin()));
+    append_le(answers_, static_cast<std::uint8_t>(status.code()));
+    append_le(answers_, static_cast<std::uint32_t>(first.size() + rest_bytes));
+    answers_ += first;
     const bool is_short = rest_bytes == 0 && first.size() < kShortResponseBytes;
-    if (--unanswered_ > 0 && is_short && responses_.size() < api::kTxnBatchBytesMax) return;
-    reply(frame_head(responses_.size() + rest_bytes).append(responses_));
-    responses_ = std::string();
-    while (txn.body_.size() > 0) send(txn.body_.take_chunk());
+    if (--unanswered_ > 0 && is_short && answers_.size() < api::kTxnBatchBytesMax) return;
+    reply(frame_head(answers_.size() + rest_bytes).append(answers_));
+    answers_ = std::string();
+    while (txn.body_.size() > 0) send(txn.body_.take_piece());
     if (unanswered_ == 0) end({});
   }
 
   std::string request_;
   std::vector<std::shared_ptr<GrpcCall>> txns_;
   std::size_t unanswered_ = 0;
-  std::string responses_;  // encoded responses that are not sent yet
+  std::string answers_;  // encoded responses that are not sent yet
 };
 
 std::shared_ptr<GrpcCall> make_txn_batch_call(const std::shared_ptr<Calls>& calls,

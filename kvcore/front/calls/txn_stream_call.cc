@@ -67,7 +67,7 @@ class TxnStreamCall final : public TxnCarrier {
 
   void on_more(Exchange& txn, std::size_t) override {
     if (is_ended()) return;
-    while (txn.body_.size() > 0) send(txn.body_.take_chunk());
+    while (txn.body_.size() > 0) send(txn.body_.take_piece());
     if (!txn.is_finished_) return;
     const api::Outcome status = status_in(txn.trailers_[0].value, txn.trailers_[1].value);
     if (!status) return end(status);

@@ -14,11 +14,11 @@ namespace {
 constexpr std::size_t kReadBytes = 64 << 10;
 constexpr std::size_t kLateReadBytes = 2 << 10;  // see Loop::is_late()
 constexpr std::size_t kWriteBytes = 64 << 10;
-// Without this limit, a fast reader would monopolize the loop until its long response is sent.
+// Otherwise a client that reads quickly would keep the loop until its long response is sent.
 constexpr int kWritesPerTurn = 32;
-constexpr std::chrono::seconds kCloseTimeout{1};
+constexpr std::chrono::seconds kClosePatience{1};
 // How long a half-closed connection waits for its response. Most such clients are already gone.
-constexpr std::chrono::seconds kResponseTimeout{5};
+constexpr std::chrono::seconds kAnswerPatience{5};
 constexpr double kResetBurst_s = 10;
 // A session frees its buffers after 20 idle checks (ten seconds). Clients that renew leases usually
 // send more often, so their sessions keep the buffers.
@@ -83,8 +83,8 @@ void Connection::cut(Cut why, std::string_view explanation) {
   end();
 }
 
-// An HTTP/1.1 client gets no error response, because it would conclude that its request was
-// refused, although the request may have been executed.
+// A client of HTTP/1.1 is told nothing: it would take an error for the refusal of a request that
+// may have been carried out.
 void Connection::evict() {
   note_cut(Cut::memory, "it holds too much of --max-client-memory");
   if (is_http2_ && session_ != nullptr) {
@@ -121,9 +121,9 @@ bool Connection::is_head_overdue() {
 
 void Connection::look_after() {
   const Time now = loop_.timers().now();
-  if (finished_at_ < now - kCloseTimeout) return end();
+  if (finished_at_ < now - kClosePatience) return end();
   if (is_over_ || finished_at_ != Time::max()) return;
-  if (input_ended_at_ < now - kResponseTimeout) return end();
+  if (input_ended_at_ < now - kAnswerPatience) return end();
   if (is_head_overdue())
     return cut(Cut::slow_head, "it has not sent a request's head within --header-timeout");
   rest_if_idle();
@@ -170,8 +170,8 @@ void Connection::on_ready(std::uint32_t events) {
   if ((events & EPOLLIN) != 0 || has_hung_up_) read_some();
 }
 
-// Reads one buffer at a time, so that a busy client does not delay the others. Stops reading from a
-// client that does not read its responses, because more requests would fill memory with responses.
+// Reads one buffer at a time, so that a busy client does not delay the others. Does not read from a
+// client that does not read its answers: further requests would fill the memory with more of them.
 void Connection::read_some() {
   const bool is_ahead = !held_.empty() || (session_ != nullptr && session_->is_full());
   if (is_ahead && !has_hung_up_) {
@@ -237,7 +237,7 @@ void Connection::write_some() {
   }
 }
 
-// Returns false if some bytes remain. The loop then reports when the socket is writable again.
+// False if the socket has not taken all; the loop reports when it has room again.
 bool Connection::send(std::string& bytes) {
   if (bytes.empty()) return true;
   const auto taken = socket_->send(bytes);
@@ -251,8 +251,8 @@ bool Connection::send(std::string& bytes) {
   return bytes.empty();
 }
 
-// Waits for the client to close the connection, and discards further input. If the server closed
-// first, the client could lose responses that it has not read yet.
+// Leaves it to the client to close the connection, and drops what it still sends. If the server
+// closed first, the client could lose answers that it has not read yet.
 void Connection::finish() {
   if (!session_->fault().empty()) note_cut(Cut::protocol, session_->fault());
   if (input_ended_at_ != Time::max()) return end();
@@ -263,7 +263,7 @@ void Connection::finish() {
 
 void Connection::end() {
   if (std::exchange(is_over_, true)) return;
-  // Tell the node now that the calls are gone, before it can grant a lock to any of them.
+  // The node learns now that the calls are gone, before it can give one of them a lock.
   session_.reset();
   held_.clear();
   count_holdings();

@@ -34,8 +34,8 @@ struct Service {
       open;
   // Whether the common name in a client's certificate is its user name.
   bool certificates_name_users = false;
-  bool admits_network = false;          // if true, clients on other hosts need no login
-  std::uint64_t extra_connections = 0;  // connections allowed beyond the front's limit
+  bool admits_network = false;          // other machines need no login
+  std::uint64_t extra_connections = 0;  // by which this port may exceed the front's limit
 };
 
 // Connects a client's socket to its HTTP session. The loop owns the connection, which ends when the
@@ -57,7 +57,7 @@ class Connection final : public Pollable,
   void demand_login() { client_->needs_login = true; }
   // Ends the connection if its client is gone or too slow. Call it twice a second.
   void look_after();
-  // Asks the client to send new requests to another member. Late requests are still served.
+  // Asks the client to send new requests to another member; those that still come are served.
   void send_away();
   // Takes no new requests. The connection ends when its calls are answered.
   void go_away();
@@ -69,7 +69,7 @@ class Connection final : public Pollable,
   ConnectionUsage usage() const { return {&client_->share.held(), slow_detector_.is_slow()}; }
   // Ends the connection because of the memory that it holds.
   void evict();
-  // Recounts the connection's memory, since a shared response may now have more or fewer holders.
+  // Counts its memory anew: the number of those who share a response with it may have changed.
   void recount();
 
  private:
@@ -121,7 +121,7 @@ class Connection final : public Pollable,
   std::uint64_t bytes_before_ = 0;    // bytes_ at the last look_after()
   int idle_looks_ = 0;                // calls of look_after() without traffic
   std::string opening_;               // the first bytes, until they show the protocol
-  std::unique_ptr<Session> session_;  // null until the protocol is known, and after the end
+  std::unique_ptr<Session> session_;  // null until then, and after the end
 };
 
 }  // namespace conclave::front

@@ -8,14 +8,14 @@ namespace {
 
 constexpr std::chrono::milliseconds kCarePause{500};
 constexpr std::chrono::milliseconds kClosePause{5};
-// Freeing memory on another thread does not wake the loop, so waiting calls poll at this interval.
+// Memory that another thread frees does not wake the loop, so waiting calls look for it this often.
 constexpr std::chrono::milliseconds kAdmissionPause{5};
 // Clients need a moment to move to another member. So they are served until no call has come for
-// kQuiet, or at the latest until after kQuietTimeout.
+// kQuiet, or at the latest until after kQuietPatience.
 constexpr std::chrono::milliseconds kQuiet{30};
-constexpr std::chrono::milliseconds kQuietTimeout{500};
-// How long clients may take to read their last responses.
-constexpr std::chrono::milliseconds kReadTimeout{500};
+constexpr std::chrono::milliseconds kQuietPatience{500};
+// How long clients may take to read their last answers.
+constexpr std::chrono::milliseconds kReadPatience{500};
 
 }  // namespace
 
@@ -37,7 +37,7 @@ void Connections::look_after() {
   const MemoryUsage& held = calls_->budget->held();
   calls_->counts.held_bytes = held.counted() + held.overcommitted();
   const bool is_under_pressure = calls_->budget->take_pressure();
-  // Choose before evicting, because another thread could start to overcommit right after that.
+  // Before the eviction, at which another thread could take the overcommit.
   const auto is_slow_overcommitter = [](const Connection& connection) {
     return connection.usage().is_slow && connection.usage().held->overcommitted() > 0;
   };
@@ -47,7 +47,7 @@ void Connections::look_after() {
 }
 
 Time Connections::after_turn() {
-  // The first watcher to get a shared response was charged for all of it, so recount first.
+  // The first of many watchers that share a response was charged before the others had it.
   if (calls_->budget->is_exceeded()) {
     for (Connection& connection : open_) connection.recount();
   }
@@ -90,12 +90,12 @@ void Connections::turn_away() {
       " is reached; look for a client that leaks connections");
 }
 
-void Connections::close(std::chrono::milliseconds timeout, Closed closed) {
+void Connections::close(std::chrono::milliseconds patience, Closed closed) {
   closed_ = std::move(closed);
-  timeout_ = timeout;
+  patience_ = patience;
   closing_ = Closing::sending_away;
   last_call_at_ = loop_.timers().now();
-  step_ends_ = last_call_at_ + kQuietTimeout;
+  step_ends_ = last_call_at_ + kQuietPatience;
   for (auto next = open_.begin(); next != open_.end();) (next++)->send_away();
   close_on();
 }
@@ -128,12 +128,12 @@ void Connections::begin_next_step() {
     closing_ = Closing::answering_calls;
     if (closed_.to_clients) closed_.to_clients();
     calls_->end_all();
-    step_ends_ = now + timeout_;
+    step_ends_ = now + patience_;
   } else {
     closing_ = Closing::closing_connections;
     calls_->give_up_all();
     for (auto next = open_.begin(); next != open_.end();) (next++)->go_away();
-    step_ends_ = now + kReadTimeout;
+    step_ends_ = now + kReadPatience;
   }
 }
 

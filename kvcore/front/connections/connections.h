@@ -33,7 +33,7 @@ class Connections {
     std::function<void()> entirely;
   };
   // Ends all calls and connections as Front::shutdown() describes. No more may be added.
-  void close(std::chrono::milliseconds timeout, Closed closed);
+  void close(std::chrono::milliseconds patience, Closed closed);
 
  private:
   // The steps of close(), in order.
@@ -55,12 +55,12 @@ class Connections {
   const std::shared_ptr<Calls> calls_;
   const std::uint64_t open_max_;
   CutLog cut_log_{calls_->hooks.on_shortage};
-  Time quiet_until_ = Time::min();  // rate-limits the warning about refused connections
+  Time quiet_until_ = Time::min();  // of the report that connections are turned away
   boost::intrusive::list<Connection, boost::intrusive::constant_time_size<false>> open_;
 
   Closing closing_ = Closing::no;
   Closed closed_;
-  std::chrono::milliseconds timeout_{};
+  std::chrono::milliseconds patience_{};
   Time step_ends_{};
   std::uint64_t calls_received_ = 0;
   Time last_call_at_{};  // approximate arrival time of the last call

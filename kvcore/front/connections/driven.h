@@ -22,19 +22,19 @@ class Driven {
     // Asks the host to call take_input() for as long as the descriptor is readable, or to stop
     // that. Called on any thread; must neither block nor call back. May be empty.
     std::function<void(int descriptor, bool is_wanted)> watch{};
-    // Sends the responses that the host has so far. Called within drive(). May be empty.
+    // Sends the answers that the host has so far. Called within drive(). May be empty.
     std::function<void()> flush{};
   };
 
   // Makes the calling thread the only one that may call drive().
   virtual void attach(Host host) = 0;
 
-  // Reads from the descriptor that was passed to Host::watch. The host calls drive() next.
+  // Reads what Host::watch has found. The host calls drive() next.
   virtual void take_input() {}
 
   // Does the work that is due. Returns the time at which to call it again, unless Host::wake asks
-  // for that earlier. May block for a sync of the log, if that is the quickest way to a response
-  // and no other call waits. If the sync hangs, it calls Host::replace().
+  // for that earlier. May block for a sync of the log, if that is the quickest way to an answer and
+  // no other call waits. If the sync hangs, it calls Host::replace().
   virtual std::chrono::steady_clock::time_point drive() = 0;
 
   // Gives the work back to the handler's own thread, which no longer calls the host. Call it on the

@@ -80,14 +80,14 @@ void Handshakes::start() {
 void Handshakes::begin(int fd) {
   const bool posted = loop_.mailbox()->post([this, fd] {
     auto handshake = std::make_unique<Handshake>(*this, fd);
-    in_flight_.push_back(*handshake);
+    under_way_.push_back(*handshake);
     loop_.watch(fd, std::move(handshake));
   });
   if (!posted) close(fd);
 }
 
 void Handshakes::look_after() {
-  for (auto next = in_flight_.begin(); next != in_flight_.end();) (next++)->end_if_overdue();
+  for (auto next = under_way_.begin(); next != under_way_.end();) (next++)->end_if_overdue();
   loop_.timers().at(loop_.timers().now() + kLookPause, [this] { look_after(); });
 }
 

@@ -43,7 +43,7 @@ class Handshakes {
   void start();
   // Begins the handshake of a connection, and takes its descriptor.
   void begin(int fd);
-  // Ends the thread. Drops the handshakes that are in flight.
+  // Ends the thread. Drops the handshakes that are under way.
   void stop() { loop_.shutdown(); }
 
  private:
@@ -79,7 +79,7 @@ class Handshakes {
   const Outcomes outcomes_;
   CutLog cut_log_{outcomes_.on_too_slow};
   Time refused_at_{};  // when on_refused was last called
-  boost::intrusive::list<Handshake, boost::intrusive::constant_time_size<false>> in_flight_;
+  boost::intrusive::list<Handshake, boost::intrusive::constant_time_size<false>> under_way_;
   Loop loop_;
 };
 

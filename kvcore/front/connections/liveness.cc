@@ -2,9 +2,9 @@
 
 namespace conclave::front {
 
-bool Liveness::allows_ping(Time now, std::uint64_t responses) {
-  if (responses != responses_ || client_pinged_at_ == Time()) {
-    responses_ = responses;
+bool Liveness::allows_ping(Time now, std::uint64_t answers) {
+  if (answers != answers_ || client_pinged_at_ == Time()) {
+    answers_ = answers;
     early_pings_ = 0;
   } else if (now - client_pinged_at_ < limits_.ping_interval_min) {
     ++early_pings_;

@@ -92,7 +92,7 @@ bool Loop::take_turn(std::uint64_t number, Time& next) {
   next = driven_ != nullptr ? driven_->drive() : Time::max();
   std::uint64_t handling = number;
   if (!handling_.compare_exchange_strong(handling, 0)) return false;
-  // Sending responses may have unblocked the handler's next ones, so run another turn at once.
+  // Sending answers may have made work for the handler: it may prepare the next ones.
   if (flush_all()) next = Time();
   if (after_turn_) next = std::min(next, after_turn_());
   ++turn_;
@@ -103,8 +103,8 @@ void Loop::replace_thread() {
   const std::lock_guard lock(mutex_);
   std::uint64_t handling = handling_.load();
   if (ending_.load() || handling == 0) return;
-  // Start the new thread before dismissing the current thread. If no thread can be started, clients
-  // have to wait for the disk.
+  // The successor has to exist before the present thread is dismissed. Without one, clients wait
+  // for the disk.
   std::promise<bool> takes_over;
   std::thread successor;
   const Result<void> started = try_to_start([&] {
@@ -125,7 +125,7 @@ void Loop::replace_thread() {
   takes_over.set_value(true);
 }
 
-// In epoll events, `this` as the data pointer identifies the handler's descriptor.
+// The loop's own address marks the handler's descriptor.
 void Loop::attach() {
   const auto watch = [this](int fd, bool is_wanted) {
     epoll_event event{};
@@ -190,7 +190,7 @@ void Loop::poll(Time until) {
     is_late_ = is_late_ || (i > 0 && Clock::now() > late);
     static_cast<Pollable*>(event.data.ptr)->on_ready(event.events);
   }
-  // After a full batch of events, peers' packets may be queued behind clients, so read them now.
+  // Other members' packets must not wait for their place among thousands of busy clients.
   if (count == static_cast<int>(kEventsMax) && driven_ != nullptr) driven_->take_input();
   is_late_ = false;
   for (std::size_t i = 0; i < unread && !unread_.empty() && (i == 0 || Clock::now() <= late); ++i) {

@@ -35,8 +35,8 @@ class Pollable {
 };
 
 // The thread of a front. It works in turns: it reads what clients have sent, has the handler do its
-// work, and sends the responses. Requests of the same turn share a sync of the log, and all
-// responses to a client leave in one write.
+// work, and sends the answers. Requests of the same turn share a sync of the log, and all answers
+// to a client leave in one write.
 //
 // There is only one such thread, because handing a call to another thread costs more than all the
 // work for the call. Another thread takes over only if the handler waits for a disk that hangs.
@@ -49,11 +49,11 @@ class Loop {
 
   void start();
 
-  // Sets the handler that this thread drives, or null for none. Returns once the thread has
-  // detached from the previous handler. Do not call this on the loop's thread.
+  // Sets the handler whose work this thread does as well; null for none. Returns when the thread
+  // has left the previous handler. Do not call it on the loop's thread.
   void drive(Driven* driven);
 
-  // Ends the thread, and destroys the Pollables that are still registered.
+  // Ends the thread, and destroys what it still watches.
   void shutdown();
 
   const std::shared_ptr<Mailbox>& mailbox() const { return mailbox_; }
@@ -69,7 +69,7 @@ class Loop {
   }
   void flush_soon(Pollable& pollable) { to_flush_.push_back(&pollable); }
   void flush_next_turn(Pollable& pollable) { to_flush_next_.push_back(&pollable); }
-  // True if this turn's time for reading is used up. Then read little, and call look_again().
+  // Reading has taken its time in this turn. Read little now, and the rest after look_again().
   bool is_late() const { return is_late_; }
   std::uint64_t turn() const { return turn_; }
   // Sets what runs at the end of each turn. It returns the time at which it wants the next turn.

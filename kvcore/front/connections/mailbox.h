@@ -7,8 +7,8 @@
 
 namespace conclave::front {
 
-// Lets any thread post work to the loop's thread, which owns all connections. Posters share
-// ownership of the mailbox, because they may outlive that thread.
+// Takes work from any thread for the loop's thread, which owns all connections. It is shared with
+// everything that may still post work after that thread has ended.
 class Mailbox {
  public:
   using Work = std::function<void()>;
@@ -47,7 +47,7 @@ class Mailbox {
   std::mutex mutex_;
   Work wake_;  // null once closed
   std::vector<Work> posted_;
-  std::vector<Work> running_;  // used only on the mailbox's thread
+  std::vector<Work> running_;  // the thread's own
 };
 
 }  // namespace conclave::front

@@ -22,8 +22,8 @@ constexpr HeaderField kContentType{"content-type", "application/grpc"};
 // Decoding a message of this size takes 64 KiB at most, whatever is in it.
 constexpr std::size_t kShortMessageBytes = 1024;
 
-// Clients match the last words, which are etcd's. They then show the text and ask for no password.
-constexpr const char* kOnlyThisHost =
+// Clients go by the last words, which are etcd's: they show this text, and ask for no password.
+constexpr const char* kOnlyThisMachine =
     "this server serves only its own machine. To let others in, add the user root and run "
     "`conclave auth enable` there, "
     "demand certificates with --trusted-ca-file, or start conclaved with --trust-network. At "
@@ -132,13 +132,13 @@ void GrpcCall::on_begin() {
   if (!turns_away()) on_open();
 }
 
-// Ends the call and returns true if its client is denied access. Authentication can be turned off
-// while a call is open, so this runs for each request and each stream message too.
+// Ends the call unless its client is let in. Authentication can be turned off while a call is open,
+// so each request and each message of a stream is checked too.
 bool GrpcCall::turns_away() {
   if (!client_->needs_login || is_public()) return false;
   const Login login = calls_->handler.login();
   if (login == Login::on) return false;
-  end(login == Login::off ? api::Outcome{api::StatusCode::permission_denied, kOnlyThisHost}
+  end(login == Login::off ? api::Outcome{api::StatusCode::permission_denied, kOnlyThisMachine}
                           : api::Refusal::no_leader);
   return true;
 }
@@ -197,8 +197,8 @@ void GrpcCall::go_on() {
   reserved_.set(0);
 }
 
-// A long message first waits for memory, and flow control stalls the client meanwhile. It then
-// waits for processor time before it is inflated and decoded.
+// A long message waits for its memory before the client may send more than a window of it, and for
+// time before it is inflated and decoded.
 bool GrpcCall::may_take_next() {
   if (is_waiting()) return false;
   const std::optional<Deframer::Head> head = deframer_.next_head();
@@ -225,7 +225,7 @@ api::Outcome GrpcCall::read_request(std::string_view message, google::protobuf::
   // A shorter request cannot take much more than the session counts for its stream.
   constexpr std::size_t kHarmlessBytes = 64;
   decoded_bytes_ = message.size();
-  // For a short request, asking the arena after parsing is cheaper than estimating with cost_of().
+  // An arena tells afterwards what a short request takes, which is cheaper than to work it out.
   const google::protobuf::Arena* arena = request.GetArena();
   if (arena != nullptr && message.size() <= kShortMessageBytes && !is_long_request_ &&
       request.ParseFromArray(message.data(), static_cast<int>(message.size()))) {
@@ -295,12 +295,12 @@ void GrpcCall::reply(std::string frame, std::shared_ptr<const std::string> rest)
   send(std::move(frame), std::move(rest));
 }
 
-void GrpcCall::reply(std::vector<std::string> chunks) {
-  reply(std::move(chunks.front()));
+void GrpcCall::reply(std::vector<std::string> pieces) {
+  reply(std::move(pieces.front()));
   if (is_ended_) return;
-  for (std::size_t i = 1; i < chunks.size(); ++i) {
-    counts_->sent_bytes += chunks[i].size();
-    send(std::move(chunks[i]));
+  for (std::size_t i = 1; i < pieces.size(); ++i) {
+    counts_->sent_bytes += pieces[i].size();
+    send(std::move(pieces[i]));
   }
 }
 

@@ -37,8 +37,8 @@ bool decode(std::string_view bytes, google::protobuf::MessageLite& message);
 
 // A gRPC call: receives messages from the client, and sends it messages and a status.
 //
-// Lifetime: the session keeps the call alive until on_over(). Code that uses the call after that
-// must hold a shared_ptr.
+// Lifetime: the session keeps the call until on_over(). Whatever uses the call for longer holds a
+// shared pointer.
 class GrpcCall : public Exchange,
                  public OpenCall,
                  private Waiter,
@@ -47,7 +47,7 @@ class GrpcCall : public Exchange,
   // Call it before on_begin(). The counts must live as long as the front does.
   void count_in(MethodCounts& counts) { counts_ = &counts; }
 
-  // Call this if the carrier has already obtained Resource::input for the next message, of `bytes`.
+  // The carrier has already waited for Resource::input for the next message, which has this size.
   void take_over_reservation(std::size_t bytes) { reserved_.set(bytes, MemoryKind::request); }
 
   void on_begin() final;
@@ -67,7 +67,7 @@ class GrpcCall : public Exchange,
   // The call has ended for its client, answered or not.
   virtual void on_over() {}
 
-  // Whether the call is served even to a client that is denied access.
+  // Whether even a client that is not let in gets an answer.
   virtual bool is_public() const { return false; }
 
   // See admit_response().
@@ -82,12 +82,12 @@ class GrpcCall : public Exchange,
   // The last request's size in memory once decoded, and whether it counted as a long request.
   std::uint64_t decoded_bytes() const { return decoded_bytes_; }
   bool is_long_request() const { return is_long_request_; }
-  // Sets the memory that this call holds for its requests. Less than kUncountedBytes counts as 0.
+  // Sets the memory that this call holds for its requests. Little of it counts as none.
   void hold(std::uint64_t bytes, MemoryKind kind) {
     held_.set(bytes < kUncountedBytes ? 0 : bytes, kind);
   }
-  // Reserves space in the connection's ResponseWindow. If it returns false, on_response_admitted()
-  // is called later, unless the call ends first.
+  // Asks for a place in the connection's ResponseWindow. False: on_response_admitted() follows,
+  // unless the call ends before.
   bool admit_response() { return calls_->admission.admit(client_, *this, Resource::response); }
 
   // Makes each request of this call wait for Resource::time, however short it is.
@@ -100,7 +100,7 @@ class GrpcCall : public Exchange,
   // Sends a framed message. Its end may come as `rest`, since many calls may send the same bytes.
   void reply(std::string frame, std::shared_ptr<const std::string> rest = nullptr);
   // The same for a frame in chunks.
-  void reply(std::vector<std::string> chunks);
+  void reply(std::vector<std::string> pieces);
   // Ends the call after its replies. If called again, it does nothing: the first status counts.
   void end(const api::Outcome& status);
   bool is_ended() const { return is_ended_; }
@@ -109,7 +109,7 @@ class GrpcCall : public Exchange,
   enum class Encoding { identity, inflatable, unknown };
   static Encoding encoding_of(const Fields& head);
 
-  // Smaller amounts are not charged, because bytes_of_stream() already covers them.
+  // The session counts this much for every stream, and more: bytes_of_stream().
   static constexpr std::uint64_t kUncountedBytes = 1024;
 
   void on_admitted(Resource resource) final;
@@ -124,12 +124,12 @@ class GrpcCall : public Exchange,
 
   const std::shared_ptr<Calls> calls_;
   const std::shared_ptr<Client> client_;
-  Charge buffered_;  // deframer_'s bytes in excess of reserved_
+  Charge buffered_;  // what deframer_ has beyond reserved_
   Charge reserved_;  // for the long message that comes next
   Charge held_;
   std::uint64_t decoded_bytes_ = 0;
   bool is_long_request_ = false;
-  bool has_time_ = false;  // the next long message has got Resource::time
+  bool has_time_ = false;  // for the next long message
   bool requests_wait_ = false;
   Deframer deframer_;
   const Encoding encoding_;  // of compressed messages

@@ -13,7 +13,7 @@ std::size_t message_bytes(std::string_view frame) {
 
 namespace {
 
-// Returns a frame header, followed by `room_bytes` zero bytes for the message.
+// The head of a frame, and `room_bytes` after it.
 std::string begun_frame(std::size_t message_bytes, std::size_t room_bytes) {
   CONCLAVE_CHECK(message_bytes <= UINT32_MAX, "a message too long for a frame");
   std::string head(kFrameHeadBytes + room_bytes, '\0');
@@ -70,7 +70,7 @@ void Deframer::clear() {
 
 void Deframer::keep() {
   if (rest_.empty()) {
-    // Most requests arrive in a single read, so there is usually nothing to free.
+    // Most requests arrive in one piece, so that there is nothing to free.
     if (is_held_) std::string().swap(held_);
   } else if (is_held_ && rest_.size() < held_.size() / 2) {
     std::string(rest_).swap(held_);  // frees the memory of a long message

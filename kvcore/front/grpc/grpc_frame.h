@@ -14,13 +14,13 @@ namespace conclave::front {
 inline constexpr std::size_t kFrameHeadBytes = 5;
 
 std::string frame_head(std::size_t message_bytes);
-// Returns the message length from a frame's header. `frame` must contain the whole header.
+// The length that a frame names. At least its head must be there.
 std::size_t message_bytes(std::string_view frame);
 std::string framed(const google::protobuf::MessageLite& message);
 // The same if the caller has just called ByteSizeLong().
 std::string framed(const google::protobuf::MessageLite& message, std::size_t size);
 
-// Splits the bytes of a request into messages, in whatever chunks the bytes arrive.
+// Splits the bytes of a request into messages, in whatever pieces the bytes arrive.
 //
 //   deframer.add(bytes);
 //   while (const auto message = deframer.next()) take(message->bytes);

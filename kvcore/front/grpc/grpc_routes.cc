@@ -84,7 +84,7 @@ std::string unknown_method(std::string_view path) {
 GrpcRoutes::GrpcRoutes() {
   add_unary(routes_, std::type_identity<api::AnyCall>());
   // etcd's Hash covers the whole file of its store, which differs between any two servers. Here it
-  // covers the same as HashKV. The fields that both messages share have the same numbers.
+  // covers the same as HashKV. Fields that both messages have bear the same numbers in them.
   routes_["/etcdserverpb.Maintenance/Hash"].make = make_unary<api::HashKvCall>;
   routes_["/etcdserverpb.Maintenance/Snapshot"].make = make_snapshot_call;
   routes_["/etcdserverpb.Lease/LeaseKeepAlive"].make = make_keep_alive_call;
@@ -128,7 +128,7 @@ std::shared_ptr<GrpcCall> GrpcRoutes::open(const std::shared_ptr<Calls>& calls, 
     ++(found->second.type == "unary" ? version.unary : version.streams);
     return call;
   }
-  // These paths are not in routes_, because the metrics count each inner transaction as a call.
+  // These are no routes, since the metrics count each of their transactions as a call.
   if (path == api::kTxnStreamPath || path == api::kTxnBatchPath) {
     const auto make = path == api::kTxnBatchPath ? make_txn_batch_call : make_txn_stream_call;
     return make(calls, head,

@@ -27,14 +27,14 @@ struct HeaderField {
 // Not thread-safe.
 class Exchange {
  public:
-  // Delivers requests and sends responses: an HTTP session, or a call that wraps another.
+  // Delivers requests and sends answers: an HTTP session, or a call that wraps another.
   class Carrier {
    public:
     virtual void on_consumed(Exchange& exchange, std::size_t bytes) = 0;
-    // The head of the response, or all of the response if `has_body` is false.
+    // The head of the answer, or all of the answer if `has_body` is false.
     virtual void on_answer(Exchange& exchange, std::span<const HeaderField> fields,
                            bool has_body) = 0;
-    // The body of the response has grown by `bytes` of memory, or is complete.
+    // The body of the answer has grown by `bytes` of memory, or is complete.
     virtual void on_more(Exchange& exchange, std::size_t bytes) = 0;
 
    protected:
@@ -50,20 +50,20 @@ class Exchange {
   // Call consume() after processing these bytes, to reopen the client's flow-control window.
   virtual void on_body(std::string_view bytes) = 0;
   virtual void on_end() = 0;  // the request is complete
-  // Called when an HTTP/1.1 client has closed its sending side. The client has most likely gone,
-  // but may still read the response.
+  // A client of HTTP/1.1 sends nothing more on its connection. It has most likely gone, but may
+  // still read the answer.
   virtual void on_input_ended() {}
   // The carrier has written out everything that was given to send().
   virtual void on_drained() {}
-  // Called last, when everything is sent or the client is gone. From then on the carrier does not
-  // use the exchange, and the methods that respond do nothing.
+  // The last call: all was sent, or the client or the connection is gone. The carrier no longer
+  // uses the exchange, and the functions that answer do nothing.
   virtual void on_close() = 0;
 
  protected:
-  // Recounts the memory of the unsent response; see OutgoingBody.
+  // Counts the memory of the unsent answer anew; see OutgoingBody.
   virtual void recount() { body_.recount(); }
 
-  // Whether a response that ends before its request also resets the HTTP/2 stream.
+  // Whether an answer that ends before its request also resets the HTTP/2 stream.
   virtual bool stops_its_request() const { return true; }
 
   bool is_open() const { return carrier_ != nullptr; }
@@ -71,7 +71,7 @@ class Exchange {
     if (is_open()) carrier_->on_consumed(*this, bytes);
   }
 
-  // Begins the response. Calls of send() and finish() have to follow.
+  // Begins the answer. Calls of send() and finish() have to follow.
   void respond(std::initializer_list<HeaderField> fields) {
     respond(std::span<const HeaderField>(fields.begin(), fields.end()));
   }
@@ -81,7 +81,7 @@ class Exchange {
   void send(std::string own, std::shared_ptr<const std::string> shared = nullptr);
   // Ends the response, once the body is sent, with up to two trailers.
   void finish(std::initializer_list<HeaderField> trailers);
-  // Sends the whole response, which has no body.
+  // Sends the whole answer, which has no body.
   void respond_and_finish(std::initializer_list<HeaderField> fields) {
     respond_and_finish(std::span<const HeaderField>(fields.begin(), fields.end()));
   }

@@ -12,7 +12,7 @@ class HeadRules {
  public:
   void add(std::string_view name, std::string_view value);
 
-  // Whether the headers are valid. Call this after adding all fields.
+  // Whether the head follows the rules. Call it after adding all fields.
   bool is_kept() const;
   // The length of the body, if the client has sent it.
   std::optional<std::uint64_t> content_length() const { return content_length_; }
@@ -23,8 +23,8 @@ class HeadRules {
 
   bool is_broken_ = false;
   bool is_connect_ = false;
-  bool has_regular_ = false;  // a regular field was seen, so no pseudo-header may follow
-  std::uint8_t pseudo_ = 0;   // one bit for each pseudo-header seen
+  bool has_regular_ = false;  // after these no pseudo field may follow
+  std::uint8_t pseudo_ = 0;   // one bit for each that was added
   std::optional<std::uint64_t> content_length_;
 };
 

@@ -155,14 +155,14 @@ void Http1Session::take_input() {
 
 // False if nothing more can be taken now.
 bool Http1Session::take_request() {
-  if (parser_ != nullptr && parser_->is_done()) return false;  // its response comes first
+  if (parser_ != nullptr && parser_->is_done()) return false;  // its answer comes first
   if (parser_ == nullptr) parser_ = std::make_unique<Parser>(*this);
   ErrorCode error;
   const std::size_t taken = parser_->put(
       boost::asio::const_buffer(input_.data() + taken_, input_.size() - taken_), error);
   taken_ += taken;
   const bool needs_more = error == http::error::need_more;
-  // Beast limits the headers' size, but not that of a chunk's size line or of trailers.
+  // Beast limits the head, but would wait for the end of any chunk's first line, and of trailers.
   if (error == http::error::header_limit ||
       (needs_more && input_.size() - taken_ > limits_.header_bytes_max)) {
     refuse_with(431, "a head, the first line of a chunk, or trailers are longer than " +
@@ -210,7 +210,7 @@ void Http1Session::on_answer(Exchange& exchange, std::span<const HeaderField> fi
 }
 
 void Http1Session::on_more(Exchange&, std::size_t) {
-  ++responses_;
+  ++answers_;
   if (!is_receiving_) host_.output_is_due();
 }
 
@@ -223,17 +223,17 @@ void Http1Session::write(std::string& out, std::size_t bytes_max) {
       return;
     }
     if (!is_begun_ && head_.empty()) return;
-    if (!is_begun_) begin_response(out);
+    if (!is_begun_) begin_answer(out);
     write_body(out, bytes_max);
     if (exchange_->body_.size() > 0 || !exchange_->is_finished_) return;
-    end_response(out);
+    end_answer(out);
     take_input();
   }
 }
 
-// A response that is already complete is sent with Content-Length, and any other is chunked.
-// HTTP/1.0 has no chunks, so there the end of the connection delimits the response.
-void Http1Session::begin_response(std::string& out) {
+// An answer that is complete by now is sent with its length. Any other is sent in chunks; for
+// clients with HTTP/1.0, which knows no chunks, it ends with the connection.
+void Http1Session::begin_answer(std::string& out) {
   is_begun_ = true;
   const bool is_complete = exchange_->is_finished_ && exchange_->trailers_[0].name.empty();
   is_chunked_ = !is_complete && parser_->version() == kVersion11;
@@ -270,7 +270,7 @@ void Http1Session::write_body(std::string& out, std::size_t bytes_max) {
   }
 }
 
-void Http1Session::end_response(std::string& out) {
+void Http1Session::end_answer(std::string& out) {
   if (is_chunked_) {
     out.append("0\r\n");
     for (const auto& trailer : exchange_->trailers_) {
@@ -279,7 +279,7 @@ void Http1Session::end_response(std::string& out) {
     }
     out.append("\r\n");
   }
-  if (!parser_->is_done()) is_last_ = true;  // the unread body would be parsed as a request
+  if (!parser_->is_done()) is_last_ = true;  // the rest of it would be parsed as a request
   is_over_ = is_last_;
   is_begun_ = false;
   close_exchange();
@@ -318,7 +318,7 @@ void Http1Session::refuse(std::string_view why) {
 
 void Http1Session::refuse_with(int status, std::string_view why) {
   fault_ = formatted("HTTP/1.1 status {}: {}", status, why);
-  // If a response has already begun, no error response can follow, so the connection just ends.
+  // An answer that has begun cannot become another one; the connection just ends.
   if (!is_begun_) {
     due_ += status_line(status) + "content-type: text/plain; charset=utf-8\r\ncontent-length: " +
             std::to_string(why.size()) + "\r\nconnection: close\r\n\r\n" + std::string(why);

@@ -11,7 +11,7 @@
 namespace conclave::front {
 
 // HTTP/1.1 and 1.0 (RFC 9112) on Boost.Beast's parser. Handles one request at a time: requests that
-// a client sends early wait until the previous response is written.
+// a client sends early wait until the previous answer is written.
 class Http1Session final : public Session, private Exchange::Carrier {
  public:
   struct Limits {
@@ -28,7 +28,7 @@ class Http1Session final : public Session, private Exchange::Carrier {
     return input_.size() - taken_ + unconsumed_bytes_ > limits_.ahead_bytes_max;
   }
   bool is_within_head() const override;
-  // Tools such as nc close their side after the request, and then read the response.
+  // Tools such as nc close their side after the request, and then read the answer.
   bool end_input() override;
   void write(std::string& out, std::size_t bytes_max) override;
   bool is_over() const override { return is_over_; }
@@ -36,11 +36,11 @@ class Http1Session final : public Session, private Exchange::Carrier {
   Holdings holdings() const override;
   void recount() override;
   void rest() override;
-  // HTTP/1 has no pings. A client that waits for a response counts as alive.
+  // HTTP/1 has no pings. A client that waits for an answer counts as alive.
   void ping() override;
   void go_away() override;
   void refuse(std::string_view why) override;
-  std::uint64_t answers() const override { return responses_; }
+  std::uint64_t answers() const override { return answers_; }
 
  private:
   class Parser;
@@ -55,27 +55,27 @@ class Http1Session final : public Session, private Exchange::Carrier {
   void close_exchange();
 
   void refuse_with(int status, std::string_view why);
-  void begin_response(std::string& out);
+  void begin_answer(std::string& out);
   void write_body(std::string& out, std::size_t bytes_max);
-  void end_response(std::string& out);
+  void end_answer(std::string& out);
 
   const Limits limits_;
   Host& host_;
   std::string input_;
   std::size_t taken_ = 0;               // bytes of input_ that the parser has taken
   std::unique_ptr<Parser> parser_;      // of the request that is being received or answered
-  std::shared_ptr<Exchange> exchange_;  // from the request's headers to the response's end
+  std::shared_ptr<Exchange> exchange_;  // from the end of the request's head to its answer's
   std::size_t unconsumed_bytes_ = 0;    // of the request's body
 
   std::string due_;          // written before everything else
-  std::string head_;         // the response's headers, without length or chunking
+  std::string head_;         // of the answer, without the fields that delimit it
   bool is_begun_ = false;    // the head is written
-  bool is_chunked_ = false;  // the response is sent in chunks
+  bool is_chunked_ = false;  // the answer is sent in chunks
   bool is_last_ = false;     // the connection ends after this answer
   bool has_input_ended_ = false;
   bool is_over_ = false;
   bool is_receiving_ = false;
-  std::uint64_t responses_ = 0;
+  std::uint64_t answers_ = 0;
   std::string fault_;
 };
 

@@ -8,7 +8,7 @@
 namespace conclave::front {
 namespace {
 
-constexpr std::size_t kFrameMax = 16 << 10;
+constexpr std::size_t kLongestFrame = 16 << 10;
 
 std::size_t system_page_bytes() {
   static const auto bytes = static_cast<std::size_t>(sysconf(_SC_PAGESIZE));
@@ -28,7 +28,7 @@ nghttp2_mem Http2Memory::functions() {
 void* Http2Memory::resize(void* block, std::size_t bytes, void* self) {
   auto& memory = *static_cast<Http2Memory*>(self);
   if (block != nullptr && block == memory.frames_) memory.frames_ = nullptr;
-  if (block != nullptr || memory.frames_ != nullptr || bytes <= kFrameMax) {
+  if (block != nullptr || memory.frames_ != nullptr || bytes <= kLongestFrame) {
     return std::realloc(block, bytes);
   }
   const std::size_t page_bytes = system_page_bytes();

@@ -10,7 +10,7 @@
 namespace conclave::front {
 namespace {
 
-// The most CONTINUATION frames for one head. nghttp2 counts a frame that arrives in chunks several
+// The most CONTINUATION frames for one head. nghttp2 counts a frame that arrives in pieces several
 // times.
 constexpr std::size_t kContinuationsMax = 32;
 // nghttp2 may visit every open stream for one short frame. This many visits take some milliseconds.
@@ -18,8 +18,8 @@ constexpr std::size_t kVisitsPerReadMax = 250'000;
 // Streams that depend on each other make a tree, which nghttp2 climbs for every frame that it
 // sends. Only browsers build one, of a few hundred streams.
 constexpr std::size_t kDependentStreamsMax = 1000;
-// Once the headers are too long and will be refused anyway, only this much of each field is
-// checked. With header compression, one byte on the wire can repeat a field of 4 KiB.
+// What is checked of each field once a head is too long, and will be refused anyway: one byte on
+// the wire can repeat a field of 4 KiB.
 constexpr std::size_t kCheckedFieldBytes = 32;
 
 std::string_view view(const std::uint8_t* bytes, std::size_t size) {
@@ -114,7 +114,7 @@ struct Http2Session::Callbacks {
   static int on_frame(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
     if (const std::string_view why = count_visits(self(user), *frame); !why.empty()) {
       self(user).refuse(why);
-      // Makes nghttp2 ignore the rest of its input.
+      // Makes nghttp2 pass over the rest of what it was given.
       nghttp2_session_terminate_session(session, NGHTTP2_ENHANCE_YOUR_CALM);
     }
     if (self(user).is_refused_) return 0;
@@ -138,7 +138,7 @@ struct Http2Session::Callbacks {
     return 0;
   }
 
-  // If a response ends before its request does, tells the client to send no more of the request.
+  // If an answer ends before its request does, tells the client to send no more of the request.
   static int on_frame_sent(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
     if (frame->hd.type == NGHTTP2_GOAWAY) {
       self(user).is_over_ = self(user).is_refused_;
@@ -204,9 +204,9 @@ struct Http2Session::Callbacks {
     session.holdings_.unsent_bytes -= exchange->body_.held_bytes();
     exchange->body_.take(size, *session.out_);
     session.holdings_.unsent_bytes += exchange->body_.held_bytes();
-    // Each part of a long response counts, so that the client may ping in between: Go's client
-    // pings again and again while it reads one, to measure the connection.
-    ++session.responses_;
+    // Each part of a long answer counts, so that the client may ping in between: Go's client pings
+    // again and again while it reads one, to measure the connection.
+    ++session.answers_;
     if (size > 0 && exchange->body_.size() == 0) exchange->on_drained();
     return 0;
   }

@@ -22,10 +22,10 @@ class Http2Session final : public Session, private Exchange::Carrier {
     // The names and values of one request's header fields. If they are longer,
     // Fields::is_too_long() is true.
     std::size_t header_bytes_max = 16 << 10;
-    // How many unconsumed bytes a client may send on one stream.
+    // How many bytes of one request a client may send that are not consumed yet.
     std::int32_t stream_window_bytes = 256 << 10;
-    // How many bytes may be in flight on the connection. This window reopens as soon as bytes
-    // arrive, so that a request that waits or ends early does not block other requests.
+    // How many bytes may be on their way. This window opens again as soon as they arrive, so that a
+    // request that waits, or ends early, holds up no other.
     std::int32_t connection_window_bytes = 16 << 20;
   };
 
@@ -47,7 +47,7 @@ class Http2Session final : public Session, private Exchange::Carrier {
   void go_away() override;
   void stop_answered() override;
   void refuse(std::string_view why) override;
-  std::uint64_t answers() const override { return responses_; }
+  std::uint64_t answers() const override { return answers_; }
 
  private:
   struct Callbacks;
@@ -69,9 +69,9 @@ class Http2Session final : public Session, private Exchange::Carrier {
   Fields head_;
   HeadRules rules_;
   boost::intrusive::list<Exchange, StreamHook> streams_;
-  std::size_t visits_ = 0;  // how many streams nghttp2 may have visited in this receive()
+  std::size_t visits_ = 0;  // of streams by nghttp2, during receive()
   Holdings holdings_;
-  std::uint64_t responses_ = 0;
+  std::uint64_t answers_ = 0;
   std::string fault_;
   bool is_receiving_ = false;
   bool is_within_head_ = false;

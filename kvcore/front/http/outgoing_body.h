@@ -10,8 +10,8 @@
 
 namespace conclave::front {
 
-// The part of a response's body that is not sent yet. Bytes that many responses share are not
-// copied until they are sent.
+// The part of an answer's body that is not sent yet. Bytes that many answers share are not copied
+// until they are sent.
 class OutgoingBody {
  public:
   // Appends `own`, and then `shared`, which may be null.
@@ -19,75 +19,75 @@ class OutgoingBody {
     const std::size_t bytes = own.size() + (shared ? shared->size() : 0);
     if (bytes == 0) return;
     size_ += bytes;
-    chunks_.push_back({std::move(own), std::move(shared)});
-    held_bytes_ += weigh(chunks_.back());
+    pieces_.push_back({std::move(own), std::move(shared)});
+    held_bytes_ += weigh(pieces_.back());
   }
 
   std::size_t size() const { return size_; }
-  // The memory that the chunks use. Shared bytes are divided by their number of holders at add() or
-  // at the last recount().
+  // The memory of the pieces. Shared bytes are divided among those who held them at add() or at the
+  // last recount().
   std::size_t held_bytes() const { return held_bytes_; }
   void recount() {
     held_bytes_ = 0;
-    for (std::size_t i = first_; i < chunks_.size(); ++i) held_bytes_ += weigh(chunks_[i]);
+    for (std::size_t i = first_; i < pieces_.size(); ++i) held_bytes_ += weigh(pieces_[i]);
   }
 
   // Moves the next `bytes` to the end of `out`. There must be at least as many.
   void take(std::size_t bytes, std::string& out) {
     size_ -= bytes;
     while (bytes > 0) {
-      Chunk& chunk = chunks_[first_];
-      const std::size_t own = chunk.own.size();
+      Piece& piece = pieces_[first_];
+      const std::size_t own = piece.own.size();
       const std::string_view rest = taken_ < own
-                                        ? std::string_view(chunk.own).substr(taken_)
-                                        : std::string_view(*chunk.shared).substr(taken_ - own);
+                                        ? std::string_view(piece.own).substr(taken_)
+                                        : std::string_view(*piece.shared).substr(taken_ - own);
       const std::size_t part = std::min(bytes, rest.size());
       out.append(rest.substr(0, part));
       taken_ += part;
       bytes -= part;
-      if (taken_ == own + (chunk.shared != nullptr ? chunk.shared->size() : 0)) next_chunk();
+      if (taken_ == own + (piece.shared != nullptr ? piece.shared->size() : 0)) next_piece();
     }
   }
 
-  // Moves the next chunk out. There must be one, and it must be whole and have no shared bytes.
-  std::string take_chunk() {
-    std::string bytes = std::move(chunks_[first_].own);
+  // Moves the next piece out. There must be one, and it must be whole and have no shared bytes.
+  std::string take_piece() {
+    std::string bytes = std::move(pieces_[first_].own);
     size_ -= bytes.size();
-    next_chunk();
+    next_piece();
     return bytes;
   }
 
  private:
-  struct Chunk {
+  struct Piece {
     std::string own;
     std::shared_ptr<const std::string> shared;
     std::size_t weight = 0;
   };
 
-  static std::size_t weigh(Chunk& chunk) {
-    chunk.weight = sizeof(Chunk) + chunk.own.size();
-    if (chunk.shared != nullptr) {
-      chunk.weight += chunk.shared->size() / static_cast<std::size_t>(chunk.shared.use_count());
+  static std::size_t weigh(Piece& piece) {
+    piece.weight = sizeof(Piece) + piece.own.size();
+    if (piece.shared != nullptr) {
+      piece.weight += piece.shared->size() / static_cast<std::size_t>(piece.shared.use_count());
     }
-    return chunk.weight;
+    return piece.weight;
   }
 
-  static constexpr std::size_t kSentChunksMax = 1024;
+  static constexpr std::size_t kSentPiecesMax = 1024;
 
-  void next_chunk() {
-    held_bytes_ -= chunks_[first_].weight;
-    std::exchange(chunks_[first_], {});  // an assignment would keep the string's memory
+  void next_piece() {
+    held_bytes_ -= pieces_[first_].weight;
+    std::exchange(pieces_[first_], {});  // an assignment would keep the string's memory
     taken_ = 0;
     ++first_;
-    // Removes the sent chunks now and then, also if a stream always has something left to send.
-    if (first_ < chunks_.size() && first_ < kSentChunksMax) return;
-    chunks_.erase(chunks_.begin(), chunks_.begin() + static_cast<std::ptrdiff_t>(first_));
+    // Removes the sent pieces now and then, also if a stream always has something left to send.
+    if (first_ < pieces_.size() && first_ < kSentPiecesMax) return;
+    pieces_.erase(pieces_.begin(), pieces_.begin() + static_cast<std::ptrdiff_t>(first_));
     first_ = 0;
   }
 
-  std::vector<Chunk> chunks_;
-  std::size_t first_ = 0;  // the chunks before it are sent
-  std::size_t taken_ = 0;  // the bytes already taken from chunks_[first_]
+  std::vector<Piece> pieces_;
+  std::size_t first_ = 0;  // the pieces before it are sent
+  std::size_t taken_ = 0;  // of the first one
   std::size_t size_ = 0;
   std::size_t held_bytes_ = 0;
 };

@@ -29,8 +29,8 @@ class Router {
                                  const Fields& head);
 
  private:
-  Result<void, const FixedResponse::Text*> check_access(const PortTraits& port, const Fields& head,
-                                                        bool is_grpc) const;
+  Result<void, const FixedAnswer::Text*> check_access(const PortTraits& port, const Fields& head,
+                                                      bool is_grpc) const;
 
   const WebAccess access_;
   const bool is_open_to_all_;

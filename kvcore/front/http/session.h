@@ -11,8 +11,8 @@
 
 namespace conclave::front {
 
-// Estimates the memory of an open request with these headers, in the session, the call and the
-// node. Each of them keeps copies of some header fields, such as the token.
+// The memory of an open request with this head, about: in the session, the call and the node. They
+// keep copies of some header fields, such as the token.
 inline std::size_t bytes_of_stream(const Fields& head) {
   return 3584 + 3 * head.size_bytes();
 }
@@ -39,7 +39,7 @@ class Session {
     virtual void output_is_due() = 0;
     virtual void on_ping() = 0;   // from the client; the session answers it
     virtual void on_reset() = 0;  // the client has cancelled a request
-    virtual void on_pong() = 0;   // the response to ping()
+    virtual void on_pong() = 0;   // the answer to ping()
 
    protected:
     ~Host() = default;
@@ -51,23 +51,23 @@ class Session {
   Session& operator=(const Session&) = delete;
 
   // Takes what the client has sent. False: the bytes break the protocol in such a way that the
-  // session can take nothing more. For lesser errors, write() returns a response for the client,
-  // and is_over() is true afterwards.
+  // session can take nothing more. For lesser errors, write() returns an answer for the client, and
+  // is_over() is true afterwards.
   virtual bool receive(std::string_view bytes) = 0;
   // The session has too much input that is not processed yet. Read no more until output is due.
   virtual bool is_full() const = 0;
 
-  // Whether a request's headers have arrived only in part.
+  // Whether the head of a request has arrived in part.
   virtual bool is_within_head() const = 0;
 
-  // Tells the session that the client sends no more. True: the client may still read responses, and
+  // Tells the session that the client sends no more. True: the client may still read answers, and
   // is_over() becomes true after the last one. False: close the connection.
   virtual bool end_input() = 0;
 
   // Appends output to `out`, until that has about `bytes_max`.
   virtual void write(std::string& out, std::size_t bytes_max) = 0;
 
-  // All responses are written and no request can follow: the connection can be closed.
+  // All answers are written and no request can follow: the connection can be closed.
   virtual bool is_over() const = 0;
   // Why the session has ended the connection, for the log; "" after an ordinary end. It is known
   // once receive() has returned false or is_over() is true.
@@ -79,7 +79,7 @@ class Session {
     std::size_t unsent_bytes = 0;
   };
   virtual Holdings holdings() const = 0;
-  // Recounts the unsent bytes, since other connections may have released bytes that were shared.
+  // Counts the unsent bytes anew: others may have let go of those that they shared.
   virtual void recount() = 0;
 
   // Frees memory that an idle connection does not need. Call it when nothing was sent or received
@@ -87,8 +87,8 @@ class Session {
   virtual void rest() {}
 
   virtual void ping() = 0;
-  // Asks the client to send new requests to another member. Late requests are still served.
-  // HTTP/1.1 has no way to ask.
+  // Asks the client to send new requests to another member. Those that still come are answered. A
+  // client of HTTP/1.1 cannot be asked.
   virtual void send_away() {}
   // Takes no new requests. Those that have arrived are still answered.
   virtual void go_away() = 0;
@@ -97,7 +97,7 @@ class Session {
   // Ends the session: sends the client the reason, and answers none of its requests.
   virtual void refuse(std::string_view why) = 0;
 
-  virtual std::uint64_t answers() const = 0;  // counts parts of responses
+  virtual std::uint64_t answers() const = 0;  // counts parts of answers
 };
 
 }  // namespace conclave::front

@@ -6,7 +6,7 @@
 
 namespace conclave::front {
 
-// Says which requests from browsers are served. "*" matches everything.
+// Which requests that a browser can send are served. "*" stands for all.
 struct WebAccess {
   bool has_api = true;                 // the API in JSON; else there are only pages
   std::vector<std::string> origins{};  // web sites whose pages may send requests
@@ -15,8 +15,8 @@ struct WebAccess {
   std::vector<std::string> hosts{"*"};
 
   bool allows_any_origin() const;
-  // `origin` is the Origin header. A request without it is allowed, because a browser sends Origin
-  // whenever a request can change something or a page can read the response.
+  // `origin` is the header field. A browser sends it with every request that can change something
+  // or whose answer a page can read, so one without it is allowed.
   bool allows_origin(std::string_view origin) const;
   // `authority` is the Host field, with or without a port.
   bool allows_host(std::string_view authority) const;

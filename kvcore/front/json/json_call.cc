@@ -49,7 +49,7 @@ api::Outcome too_long_text(std::size_t bytes_max) {
 JsonCall::JsonCall(const Fields& head, std::string readers, std::shared_ptr<Calls> calls,
                    std::shared_ptr<GrpcCall> call, const google::protobuf::MethodDescriptor& method,
                    Workers workers)
-    : WebResponse(head, std::move(readers)),
+    : WebAnswer(head, std::move(readers)),
       calls_(std::move(calls)),
       client_(calls_->client),
       call_(std::move(call)),
@@ -143,7 +143,7 @@ void JsonCall::go_on() {
   if (call_->body_.size() > 0) {
     if (body_.size() < kJsonPartBytes) return translate_responses();
   } else if (status_) {
-    return finish_response(*status_);
+    return finish_answer(*status_);
   } else if (body_.size() == 0 && std::exchange(owes_drained_, false)) {
     static_cast<Exchange&>(*call_).on_drained();
   }
@@ -253,7 +253,7 @@ void JsonCall::translate_responses() {
   translate(
       bytes, [this, frames = std::move(frames)] { return responses_.add(frames); },
       [this](const Result<std::string>& text) {
-        if (!text) return finish_response({api::StatusCode::internal, text.error().message});
+        if (!text) return finish_answer({api::StatusCode::internal, text.error().message});
         take_responses(*text);
       });
 }
@@ -264,7 +264,7 @@ void JsonCall::take_responses(const std::string& text) {
   const bool waits = !has_begun_ && !method_.server_streaming() &&
                      (response_.size() < 4 * kJsonPartBytes || call_->body_.size() == 0);
   if (!waits && !response_.empty()) {
-    if (!std::exchange(has_begun_, true)) begin_response("200", kJson);
+    if (!std::exchange(has_begun_, true)) begin_answer("200", kJson);
     send(std::exchange(response_, {}));
   }
   count_untranslated();
@@ -278,7 +278,7 @@ void JsonCall::end_call(api::Outcome status) {
   go_on_soon();
 }
 
-void JsonCall::finish_response(const api::Outcome& status) {
+void JsonCall::finish_answer(const api::Outcome& status) {
   close_call();
   const bool is_fine = status.has_value();
   if (!method_.server_streaming() && !has_begun_) {

@@ -27,13 +27,13 @@ namespace conclave::front {
 //
 // Threads: worker threads translate, one job of a call at a time. Everything else runs on the
 // loop's thread.
-class JsonCall final : public WebResponse,
+class JsonCall final : public WebAnswer,
                        private Exchange::Carrier,
                        private Waiter,
                        public std::enable_shared_from_this<JsonCall> {
  public:
-  // The threads that all JSON calls of a front share. Long texts and busy connections use `slow`,
-  // so that they do not delay other calls.
+  // What all JSON calls of a front share. Long texts, and those of busy connections, have a thread
+  // of their own, so that the others do not wait for them.
   struct Workers {
     WorkThread& quick;
     WorkThread& slow;
@@ -79,7 +79,7 @@ class JsonCall final : public WebResponse,
   void count_untranslated();
   void consume_text();
   void end_call(api::Outcome status);
-  void finish_response(const api::Outcome& status);
+  void finish_answer(const api::Outcome& status);
   void close_call();
 
   const std::shared_ptr<Calls> calls_;
@@ -87,13 +87,13 @@ class JsonCall final : public WebResponse,
   std::shared_ptr<GrpcCall> call_;  // null once it is over
   const google::protobuf::MethodDescriptor& method_;
   const Workers workers_;
-  const std::size_t text_bytes_max_;  // the limit for one request
-  std::size_t announced_bytes_;       // the Content-Length, or else text_bytes_max_
+  const std::size_t text_bytes_max_;  // of a request
+  std::size_t announced_bytes_;       // of a request: that much, unless the client has told
   bool is_due_ = false;               // go_on() is posted
   bool is_translating_ = false;
   std::atomic<bool> is_closed_{false};  // a job that still waits is skipped
 
-  std::string text_;  // request text that no worker has got yet
+  std::string text_;  // of requests; not given to a worker yet
   std::size_t rest_bytes_ = 0;
   std::size_t unconsumed_text_bytes_ = 0;
   std::size_t frame_bytes_ = 0;  // not yet consumed by the call

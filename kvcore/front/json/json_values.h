@@ -7,7 +7,7 @@
 
 namespace conclave::front {
 
-// Splits the bytes of a request into consecutive JSON values, in whatever chunks the bytes arrive.
+// Splits the bytes of a request into consecutive JSON values, in whatever pieces the bytes arrive.
 // It only finds the end of each value; the parser finds errors within it.
 class JsonValues {
  public:
@@ -26,7 +26,7 @@ class JsonValues {
   std::string text_;
   std::size_t begin_ = 0;  // of the text that next() has not returned
   std::size_t seen_ = 0;   // how far next() has read
-  int depth_ = 0;          // the bracket nesting at seen_
+  int depth_ = 0;          // of nested brackets there
   bool is_in_string_ = false;
   bool is_escaped_ = false;
 };

@@ -33,7 +33,7 @@ class FrontCounts {
   std::uint64_t sent_bytes = 0;
   std::uint64_t found_healthy = 0;  // answers of /health
   std::uint64_t found_unhealthy = 0;
-  std::uint64_t held_bytes = 0;  // the MemoryBudget's usage at the last periodic check
+  std::uint64_t held_bytes = 0;  // of the MemoryBudget, at the last look
 
   std::uint64_t open() const { return opened - closed; }
   void cut(Cut why) {

@@ -24,17 +24,14 @@ enum class Check {
 
 // The pages /health, /livez and /readyz, with etcd's parameters and texts. A page runs its checks
 // on this member, one after another, on the loop's thread.
-class HealthPage final : public WebResponse, public std::enable_shared_from_this<HealthPage> {
+class HealthPage final : public WebAnswer, public std::enable_shared_from_this<HealthPage> {
  public:
   // Whether the path is that of one of these pages.
   static bool has(std::string_view path);
 
   HealthPage(const Fields& head, std::string readers, std::shared_ptr<Calls> calls,
              std::string_view path, std::string_view query)
-      : WebResponse(head, std::move(readers)),
-        calls_(std::move(calls)),
-        path_(path),
-        query_(query) {}
+      : WebAnswer(head, std::move(readers)), calls_(std::move(calls)), path_(path), query_(query) {}
 
  private:
   void on_end() override;
@@ -50,7 +47,7 @@ class HealthPage final : public WebResponse, public std::enable_shared_from_this
   const std::string path_;
   const std::string query_;
   const std::vector<Check> checks_ = path_ == "/health" ? health_checks() : probe_checks();
-  std::vector<std::string> failures_;  // one for each check so far; empty if the check passed
+  std::vector<std::string> failures_;  // of the checks so far; empty for one that has passed
   etcdserverpb::StatusResponse status_;
 };
 

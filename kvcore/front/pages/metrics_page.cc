@@ -22,7 +22,7 @@ void write_status(const etcdserverpb::StatusResponse& status, MetricsText& text)
   text.add({{"server_version", api::kApiVersion}}, 1);
   text.begin("etcd_cluster_version", "gauge", "Always 1; the label is the cluster's version.");
   text.add({{"cluster_version", api::kApiVersion.substr(0, api::kApiVersion.rfind('.'))}}, 1);
-  // If Status failed, omit these metrics, because zeros would mislead alerts on the store's growth.
+  // Without an answer there are no values: zeros would mislead alerts that look at the growth.
   if (status.dbsize() == 0 && status.dbsizequota() == 0) return;
   text.gauge("etcd_mvcc_db_total_size_in_bytes", "Size of the store.", status.dbsize());
   text.gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Part of the store that holds data.",

@@ -12,11 +12,11 @@
 namespace conclave::front {
 
 // /metrics, for Prometheus.
-class MetricsPage final : public WebResponse, public std::enable_shared_from_this<MetricsPage> {
+class MetricsPage final : public WebAnswer, public std::enable_shared_from_this<MetricsPage> {
  public:
   MetricsPage(const Fields& head, std::string readers, std::shared_ptr<Calls> calls,
               const GrpcRoutes& routes, WorkThread& worker)
-      : WebResponse(head, std::move(readers)),
+      : WebAnswer(head, std::move(readers)),
         calls_(std::move(calls)),
         routes_(routes),
         worker_(worker) {}

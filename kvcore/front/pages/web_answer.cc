@@ -13,8 +13,8 @@ std::string_view http_status(api::StatusCode code) {
   return kStatuses.at(static_cast<std::size_t>(code));
 }
 
-void WebResponse::answer(std::string_view status, std::string_view content_type, std::string text,
-                         std::string_view allow) {
+void WebAnswer::answer(std::string_view status, std::string_view content_type, std::string text,
+                       std::string_view allow) {
   const bool has_body = !is_for_head_ && !text.empty();
   respond_with(status, content_type, allow, has_body);
   if (!has_body) return;
@@ -22,8 +22,8 @@ void WebResponse::answer(std::string_view status, std::string_view content_type,
   finish({});
 }
 
-void WebResponse::respond_with(std::string_view status, std::string_view content_type,
-                               std::string_view allow, bool has_body) {
+void WebAnswer::respond_with(std::string_view status, std::string_view content_type,
+                             std::string_view allow, bool has_body) {
   std::array<HeaderField, 6> fields;
   std::size_t size = 0;
   fields[size++] = {":status", status};

@@ -17,10 +17,10 @@ inline constexpr std::string_view kJson = "application/json";
 // The HTTP status that corresponds to a gRPC code.
 std::string_view http_status(api::StatusCode code);
 
-// The response to a request that is no gRPC call.
-class WebResponse : public Exchange {
+// The answer to a request that is no gRPC call.
+class WebAnswer : public Exchange {
  public:
-  ~WebResponse() override {
+  ~WebAnswer() override {
     if (page_of_ != nullptr) --page_of_->pages;
   }
   // Counts this object in Client::pages for as long as it exists.
@@ -35,12 +35,12 @@ class WebResponse : public Exchange {
   void on_close() override {}
 
  protected:
-  // `readers`: the origin whose pages may read the response in a browser; "*" for all, "" for none.
-  WebResponse(const Fields& head, std::string readers)
+  // `readers`: the origin whose pages may read the answer in a browser; "*" for all, "" for none.
+  WebAnswer(const Fields& head, std::string readers)
       : is_for_head_(head.find(":method") == "HEAD"), readers_(std::move(readers)) {}
 
-  // Begins a response whose body follows. answer() sends a whole one.
-  void begin_response(std::string_view status, std::string_view content_type) {
+  // Begins an answer whose body follows. answer() sends a whole one.
+  void begin_answer(std::string_view status, std::string_view content_type) {
     respond_with(status, content_type, {}, true);
   }
   // `allow`: the methods that the path takes, with status 405.
@@ -51,13 +51,13 @@ class WebResponse : public Exchange {
   void respond_with(std::string_view status, std::string_view content_type, std::string_view allow,
                     bool has_body);
 
-  const bool is_for_head_;  // the response has no body then
+  const bool is_for_head_;  // the answer has no body then
   const std::string readers_;
   std::shared_ptr<Client> page_of_;
 };
 
-// A response with a constant text.
-class FixedResponse final : public WebResponse {
+// An answer with a constant text.
+class FixedAnswer final : public WebAnswer {
  public:
   struct Text {
     std::string_view status;
@@ -66,8 +66,8 @@ class FixedResponse final : public WebResponse {
     std::string_view allow{};
   };
 
-  FixedResponse(const Fields& head, std::string readers, const Text& text)
-      : WebResponse(head, std::move(readers)), text_(text) {}
+  FixedAnswer(const Fields& head, std::string readers, const Text& text)
+      : WebAnswer(head, std::move(readers)), text_(text) {}
 
  private:
   void on_end() override {

@@ -108,18 +108,18 @@ struct Target {
   std::string_view query;
 };
 
-constexpr FixedResponse::Text kNoPage{"404", kPlainText, "404 page not found\n"};
-constexpr FixedResponse::Text kOnlyGet{"405", kPlainText, "Method Not Allowed\n", "GET"};
-constexpr FixedResponse::Text kPreflight{"200", {}, {}};
-constexpr FixedResponse::Text kTooLong{"431", kPlainText, "the header fields are too long\n"};
-constexpr FixedResponse::Text kTooManyPages{"429", kPlainText,
-                                            "a connection may wait for 16 pages at a time\n"};
-constexpr FixedResponse::Text kNoJsonPath{
-    "404", kJson, R"({"error":"Not Found","code":5,"message":"Not Found"})"};
-constexpr FixedResponse::Text kOnlyPost{
+constexpr FixedAnswer::Text kNoPage{"404", kPlainText, "404 page not found\n"};
+constexpr FixedAnswer::Text kOnlyGet{"405", kPlainText, "Method Not Allowed\n", "GET"};
+constexpr FixedAnswer::Text kPreflight{"200", {}, {}};
+constexpr FixedAnswer::Text kTooLong{"431", kPlainText, "the header fields are too long\n"};
+constexpr FixedAnswer::Text kTooManyPages{"429", kPlainText,
+                                          "a connection may wait for 16 pages at a time\n"};
+constexpr FixedAnswer::Text kNoJsonPath{"404", kJson,
+                                        R"({"error":"Not Found","code":5,"message":"Not Found"})"};
+constexpr FixedAnswer::Text kOnlyPost{
     "501", kJson, R"({"error":"Method Not Allowed","code":12,"message":"Method Not Allowed"})"};
 
-// Limited because each page costs a request to the node, or memory for a long text.
+// Each page is a request to the node, or a long text.
 constexpr int kOpenPagesMax = 16;
 
 }  // namespace
@@ -127,8 +127,8 @@ constexpr int kOpenPagesMax = 16;
 std::shared_ptr<Exchange> WebRoutes::open(const std::shared_ptr<Calls>& calls, const Fields& head,
                                           bool has_api) {
   const std::string readers = readers_of(head);
-  const auto fixed = [&](const FixedResponse::Text& text) {
-    return std::make_shared<FixedResponse>(head, readers, text);
+  const auto fixed = [&](const FixedAnswer::Text& text) {
+    return std::make_shared<FixedAnswer>(head, readers, text);
   };
   if (head.is_too_long()) return fixed(kTooLong);
   const std::string_view method = head.find(":method");
@@ -143,7 +143,7 @@ std::shared_ptr<Exchange> WebRoutes::open(const std::shared_ptr<Calls>& calls, c
   if (method != "GET") return fixed(kOnlyGet);
   if (!is_health && !is_metrics) return fixed({"200", kJson, version_text()});
   if (calls->client->pages >= kOpenPagesMax) return fixed(kTooManyPages);
-  std::shared_ptr<WebResponse> page;
+  std::shared_ptr<WebAnswer> page;
   if (is_metrics) {
     page = std::make_shared<MetricsPage>(head, readers, calls, calls_, quick_worker_);
   } else {
@@ -157,9 +157,9 @@ std::shared_ptr<Exchange> WebRoutes::open_json(const std::shared_ptr<Calls>& cal
                                                const Fields& head, const std::string& readers,
                                                std::string_view name) {
   const auto* method = method_of(name);
-  if (method == nullptr) return std::make_shared<FixedResponse>(head, readers, kNoJsonPath);
+  if (method == nullptr) return std::make_shared<FixedAnswer>(head, readers, kNoJsonPath);
   if (head.find(":method") != "POST") {
-    return std::make_shared<FixedResponse>(head, readers, kOnlyPost);
+    return std::make_shared<FixedAnswer>(head, readers, kOnlyPost);
   }
   // Web pages of any origin may send this request, and the browser would add its user's
   // certificate. So, as in etcd, only a token tells who the user is.
@@ -169,7 +169,7 @@ std::shared_ptr<Exchange> WebRoutes::open_json(const std::shared_ptr<Calls>& cal
                                     JsonCall::Workers{quick_worker_, slow_worker_});
 }
 
-// Echoing Origin is safe, because the router has already refused origins that are not allowed.
+// The router has refused other origins than the allowed ones.
 std::string WebRoutes::readers_of(const Fields& head) const {
   return std::string(access_.allows_any_origin() ? "*" : head.find("origin"));
 }

@@ -32,7 +32,7 @@ class WebRoutes {
 
   const WebAccess access_;
   GrpcRoutes& calls_;
-  // These threads start with the server, because it may be unable to create threads later.
+  // They start with the server, which may get no further thread once it runs.
   WorkThread quick_worker_;
   WorkThread slow_worker_;
 };

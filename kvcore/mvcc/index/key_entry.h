@@ -20,7 +20,7 @@ struct KeyVersion {
   bool is_deletion() const { return version == 0; }
 };
 
-// A key with its newest version, that version's lease, and its older versions.
+// A key and its versions: the newest, the lease of that one, and the older ones.
 //
 // It takes one allocation of 40 bytes plus the key. A lease and older versions, which most keys do
 // not have, are in a second allocation. An entry and its key() stay at the same address for its

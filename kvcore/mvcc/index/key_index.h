@@ -92,7 +92,8 @@ class KeyIndex {
     Entry* entry;
   };
 
-  // Removes the entry's versions that no reader can see. Returns false if `max` stopped it early.
+  // Removes the entry's versions that nobody can see. Returns false if it reached `max` before the
+  // last of them.
   static bool prune(Entry& entry, std::int64_t compacted, std::size_t max,
                     std::vector<Removed>& removed);
 

@@ -50,8 +50,8 @@ class KeyRange {
 // blocks' first keys. Splitting a block moves part of that list; with ten million keys that is some
 // 300 KB for every 128 keys inserted.
 //
-// Each block also knows which of its keys exist now. Short-lived keys, such as those of locks, stay
-// in the tree until they are compacted, and a search can skip thousands of them at no cost.
+// Each block also knows which of its keys exist now. Keys that are made once and deleted, as locks
+// have them, stay until they are compacted; a search passes over thousands of them at no cost.
 //
 // Not thread-safe.
 class KeyTree {
@@ -121,10 +121,10 @@ class KeyTree {
   struct TakesNone {
     bool operator()(const Block&) const { return false; }
   };
-  // Like visit(), but skips keys that are known not to exist at `revision`. For a block that lies
-  // wholly in the range, two callbacks come first. If the block is unchanged since `revision`,
-  // on_block(std::string_view first_key, std::size_t existing) decides what to do with it. Then the
-  // block is skipped if takes(const Block&) returns true.
+  // As visit(), but passes over keys that are known not to exist at `revision`. Before each block
+  // that has not changed since `revision`, it calls on_block(std::string_view first_key,
+  // std::size_t existing), which decides about the whole block. Before it would visit a block
+  // that lies in the range, changed or not, it skips that block if takes(const Block&) is true.
   template <class Visit, class OnBlock, class Takes = TakesNone>
   void visit_at(std::int64_t revision, const KeyRange& range, Visit&& visit, OnBlock&& on_block,
                 Takes&& takes = {}) const {

@@ -197,7 +197,7 @@ void RangeWalk::close_run() {
       run_.begin(), wanted, run_.end(),
       [this](const Found& left, const Found& right) { return comes_before(left, right); });
   run_.erase(wanted, run_.end());
-  run_.shrink_to_fit();  // otherwise the runs would keep capacity for every key of the range
+  run_.shrink_to_fit();  // or all runs together kept room for every key of the range
   run_bytes_ = 0;
   byte_count_ += run_.size() * sizeof(Found);
   for (const Found& found : run_) {

@@ -74,13 +74,13 @@ class RangeWalk {
 
   // Before the first step: the reader sees only the first `changes` changes of its revision.
   void see_only(std::int64_t changes) { before_ = Revision{revision_, changes}; }
-  // Call before the first step, to put the records into `records` instead of the response.
+  // Before the first step: the records go there instead of into the response.
   void put_records_into(google::protobuf::RepeatedPtrField<mvccpb::KeyValue>& records) {
     records_ = &records;
   }
 
-  // Call before the first step. If there may be many records, they are passed to `room` undecoded.
-  // `room` must accept packed records, and must outlive the walk.
+  // Before the first step: if there may be many records, they go to the room as they are stored,
+  // without being decoded. The room must take packed records, and outlive the walk.
   void pack_into(api::ResponseRoom& room);
 
   // Returns true once the response is complete. Refusals: compacted, future_revision,
@@ -169,10 +169,11 @@ class BranchWalk {
   WalkBudget allowance_;
   bool is_too_much_ = false;
   std::vector<bool> branches_;
-  // Where the next step resumes: the compare in the first undecided transaction, and the key.
+  // Where the next step goes on: in which compare of the first transaction that is not decided, and
+  // at which key.
   int next_compare_ = 0;
   std::optional<std::string> next_key_;
-  bool has_met_key_ = false;  // whether that compare has found a key yet
+  bool has_met_key_ = false;  // in that compare
 };
 
 // Answers a whole read request, a range or a transaction that api::is_read_only(), at the
@@ -221,10 +222,10 @@ class ReadWalk {
 // WriteWalk::respond() makes it. Request, response and store must outlive it.
 class ResponseWalk {
  public:
-  // The read for one operation. Only the fields for its kind (range, delete or put) are set.
+  // What one operation has to read. It is a range, a delete or a put, and has that one's fields.
   struct Part {
-    std::int64_t revision = 0;                 // the newest revision that the operation sees
-    std::optional<std::int64_t> changes_seen;  // within `revision`; nullopt means all
+    std::int64_t revision = 0;                 // the newest that it sees
+    std::optional<std::int64_t> changes_seen;  // of that revision; none: all
     const etcdserverpb::RangeRequest* range = nullptr;
     etcdserverpb::RangeResponse* range_response = nullptr;
     const etcdserverpb::DeleteRangeRequest* erase = nullptr;

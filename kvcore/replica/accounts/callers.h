@@ -12,8 +12,8 @@
 
 namespace conclave::replica {
 
-// Identifies this member's clients while authentication is on, and checks their permissions for
-// calls that need no log entry. The state machine checks log entries when it applies them.
+// Identifies this member's clients while authentication is on, and checks their rights for calls
+// that need no log entry. The state machine checks log entries when it applies them.
 class Callers {
  public:
   explicit Callers(Core& core) : core_(core), tokens_(core.options.token_time_to_live) {}
@@ -31,10 +31,10 @@ class Callers {
 
   // Whether another member gave the client its token, and this one has not applied that login yet.
   bool is_ahead(const api::Credentials* credentials) const;
-  // Calls `go_on` once this member has applied the token's login, or when the request times out. If
-  // too many requests are waiting already, `go_on` is called at once.
+  // Calls `go_on` as soon as this member has applied the login behind the token, or when the
+  // request times out; at once if too many wait already.
   struct Waiter {
-    std::optional<RequestId> id;  // nullopt for a request that creates or cancels a watcher
+    std::optional<RequestId> id;  // none: it is no call, but creates or cancels a watcher
     const google::protobuf::Message* response;
     std::function<void(Instant)> go_on;
   };

@@ -51,17 +51,17 @@ api::Reply<void> Passwords::hash(RequestId id, google::protobuf::Message* respon
   return begin({id, response, std::move(proposal), deadline}, std::move(password), "");
 }
 
-// Anybody can flood the queue with logins under one name, and that must not lock out other users.
+// Logins under one name, which anybody can send, must not take the places of all other users.
 bool Passwords::has_room_for(const std::string& user) const {
-  if (in_flight_.size() < kInFlightMax) return true;
+  if (under_way_.size() < kUnderWayMax) return true;
   std::size_t own = 0;
-  for (const auto& [number, call] : in_flight_) {
+  for (const auto& [number, call] : under_way_) {
     if (call.proposal.login().caller().user() == user && ++own >= kPlacesOfEach) return false;
   }
   return true;
 }
 
-api::Reply<void> Passwords::begin(InFlight call, std::string password, std::string hash) {
+api::Reply<void> Passwords::begin(UnderWay call, std::string password, std::string hash) {
   const Caller& caller = call.proposal.login().caller();
   if (!has_room_for(caller.user())) return Refusal::too_many_requests;
   const std::uint64_t number = next_number_++;
@@ -70,19 +70,19 @@ api::Reply<void> Passwords::begin(InFlight call, std::string password, std::stri
                                         std::move(hash),
                                         {caller.user(), caller.revision()},
                                         call.deadline});
-  in_flight_.emplace(number, std::move(call));
+  under_way_.emplace(number, std::move(call));
   return {};
 }
 
 void Passwords::done(std::uint64_t number, std::optional<std::string> text, Instant now) {
-  auto found = in_flight_.extract(number);
+  auto found = under_way_.extract(number);
   if (found.empty()) return;
-  InFlight& call = found.mapped();
+  UnderWay& call = found.mapped();
   const auto finished = finish(call, std::move(text), now);
   if (!finished) core_.answer(call.id, finished);
 }
 
-api::Reply<void> Passwords::finish(InFlight& call, std::optional<std::string> text, Instant now) {
+api::Reply<void> Passwords::finish(UnderWay& call, std::optional<std::string> text, Instant now) {
   Proposal& proposal = call.proposal;
   if (proposal.has_login()) {
     if (!text) return Refusal::authentication_failed;
@@ -106,17 +106,17 @@ api::Reply<void> Passwords::finish(InFlight& call, std::optional<std::string> te
 }
 
 bool Passwords::give_up(const google::protobuf::Message* response) {
-  for (auto call = in_flight_.begin(); call != in_flight_.end(); ++call) {
+  for (auto call = under_way_.begin(); call != under_way_.end(); ++call) {
     if (call->second.response != response) continue;
     core_.answer(call->second.id, Refusal::stopped);
-    in_flight_.erase(call);
+    under_way_.erase(call);
     return true;
   }
   return false;
 }
 
 void Passwords::expire(Instant now) {
-  std::erase_if(in_flight_, [&](const auto& each) {
+  std::erase_if(under_way_, [&](const auto& each) {
     if (each.second.deadline > now) return false;
     core_.answer(each.second.id, Refusal::timeout);
     return true;
@@ -124,7 +124,7 @@ void Passwords::expire(Instant now) {
 }
 
 void Passwords::abandon(Refusal refusal) {
-  for (const auto& [number, call] : std::exchange(in_flight_, {})) core_.answer(call.id, refusal);
+  for (const auto& [number, call] : std::exchange(under_way_, {})) core_.answer(call.id, refusal);
 }
 
 }  // namespace conclave::replica

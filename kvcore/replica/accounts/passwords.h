@@ -32,31 +32,31 @@ class Passwords {
   // Gives up the call that has this response; false if it does not wait here.
   bool give_up(const google::protobuf::Message* response);
 
-  std::size_t callers() const { return in_flight_.size(); }
+  std::size_t callers() const { return under_way_.size(); }
   void expire(Instant now);
   void abandon(api::Refusal refusal);
 
  private:
   // More than this many cannot be hashed before their callers give up.
-  static constexpr std::size_t kInFlightMax = 1000;
-  // Beyond kInFlightMax, each user may still have this many jobs in flight.
+  static constexpr std::size_t kUnderWayMax = 1000;
+  // Beyond that, each user can still have this many under way.
   static constexpr std::size_t kPlacesOfEach = 16;
 
-  struct InFlight {
+  struct UnderWay {
     RequestId id;
     google::protobuf::Message* response;
-    Proposal proposal;  // still without the hash or the token
+    Proposal proposal;  // lacks the hash or the token
     Instant deadline;
   };
 
   bool has_room_for(const std::string& user) const;
-  api::Reply<void> begin(InFlight call, std::string password, std::string hash);
-  api::Reply<void> finish(InFlight& call, std::optional<std::string> text, Instant now);
+  api::Reply<void> begin(UnderWay call, std::string password, std::string hash);
+  api::Reply<void> finish(UnderWay& call, std::optional<std::string> text, Instant now);
 
   Core& core_;
   Proposals& proposals_;
   std::uint64_t next_number_ = 1;
-  std::map<std::uint64_t, InFlight> in_flight_;
+  std::map<std::uint64_t, UnderWay> under_way_;
 };
 
 }  // namespace conclave::replica

@@ -13,11 +13,11 @@ namespace conclave::replica {
 //
 // A new leader goes on from the last timestamp in its log, and adds the monotonic time for which it
 // has led. So a lease keeps the time that it had left when the last leader died. A stall that is
-// longer than an election timeout (the process was stopped, the host slept) does not count in
+// longer than an election timeout (the process was stopped, the machine slept) does not count in
 // full: another member may have led meanwhile, and a lease must never expire early.
 //
-// If a leader is deposed, the time that it counted after its last timestamp is lost. The next
-// leader may not have known that time, and may have renewed leases from an earlier time.
+// Time that a deposed leader counted after that timestamp is lost: the next leader may not have
+// known it, and may have renewed leases from an earlier time.
 //
 // Caveat: the clock lags by the time spent without a leader. It never runs ahead.
 class ClusterClock {

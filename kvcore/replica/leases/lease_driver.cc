@@ -68,7 +68,7 @@ void LeaseDriver::log_timestamp(Instant now) {
   if (core_.clock.now_ms() < last_ms + kTimestampIntervalMs) return;
   logged_ms_ = core_.clock.now_ms();
   Proposal timestamp;
-  timestamp.mutable_lease_renew();  // an empty renewal only carries the timestamp
+  timestamp.mutable_lease_renew();  // of no lease
   proposals_.propose_own(std::move(timestamp), now);
 }
 

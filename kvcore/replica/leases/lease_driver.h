@@ -31,7 +31,7 @@ class LeaseDriver {
   void begin_to_lead(Instant now);
   void store_replaced() { keeper_.restart(); }
   void refused(std::uint64_t sequence);
-  // Handles an applied entry that this member proposed on its own behalf, not for a client.
+  // Handles an applied entry that this member proposed by itself.
   void applied(const Proposal& proposal, const StateMachine::Outcome& outcome);
   // Takes the cluster time from a heartbeat of the leader.
   void note_leader_time(const raft::Message& message);

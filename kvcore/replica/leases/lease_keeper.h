@@ -28,7 +28,7 @@ class LeaseKeeper {
 
   void add(const Renewal& renewal) { waiting_.push_back(renewal); }
 
-  // Returns the entry for all waiting renewals, or nothing while one is in flight or during the
+  // Returns the entry for all waiting renewals, or nothing while one is under way or during the
   // pause.
   std::optional<LeaseRenew> begin_renewal(std::uint64_t sequence, Instant now) {
     const auto due = next_renewal();
@@ -36,16 +36,16 @@ class LeaseKeeper {
     renewal_sequence_ = sequence;
     begun_ = now;
     pause_until_ = now + kRenewalPause;
-    in_flight_.swap(waiting_);
+    under_way_.swap(waiting_);
     LeaseRenew renew;
-    renew.mutable_ids()->Reserve(static_cast<int>(in_flight_.size()));
-    for (Renewal& renewal : in_flight_) {
+    renew.mutable_ids()->Reserve(static_cast<int>(under_way_.size()));
+    for (Renewal& renewal : under_way_) {
       renew.add_ids(renewal.lease);
       if (renewal.first_sequence == 0) renewal.first_sequence = sequence;
     }
     return renew;
   }
-  // The time at which the entry in flight was begun, if there is one.
+  // The time at which the entry under way was begun, if there is one.
   std::optional<Instant> renewal_begun() const {
     return renewal_sequence_ == 0 ? std::nullopt : std::optional(begun_);
   }
@@ -57,15 +57,15 @@ class LeaseKeeper {
     if (renewal_sequence_ != 0 || waiting_.empty()) return std::nullopt;
     return pause_until_;
   }
-  // Returns the unanswered renewals of an applied entry from begin_renewal(). They correspond to
-  // the entry's last ids, in order. This also works for an entry that restart() has assumed lost,
-  // which on a slow disk happens to every entry.
+  // Returns the unanswered renewals of an applied entry that begin_renewal() has made. They belong
+  // to its last ids, in order. An entry that restart() took for lost counts too: on a slow disk,
+  // every entry is.
   std::vector<Renewal> finish_renewal(std::uint64_t sequence) {
     if (sequence == renewal_sequence_) {
       renewal_sequence_ = 0;
-      return std::exchange(in_flight_, {});
+      return std::exchange(under_way_, {});
     }
-    std::vector<Renewal>& oldest = renewal_sequence_ != 0 ? in_flight_ : waiting_;
+    std::vector<Renewal>& oldest = renewal_sequence_ != 0 ? under_way_ : waiting_;
     const auto later = std::ranges::find_if(oldest, [sequence](const Renewal& renewal) {
       return renewal.first_sequence == 0 || renewal.first_sequence > sequence;
     });
@@ -80,39 +80,39 @@ class LeaseKeeper {
     if (sequence == expiry_sequence_) expiry_sequence_ = 0;
   }
 
-  // The entries in flight may be lost: their renewals go into the next one. Renewing twice does no
+  // The entries under way may be lost: their renewals go into the next one. Renewing twice does no
   // harm.
   void restart() {
-    waiting_.insert(waiting_.begin(), in_flight_.begin(), in_flight_.end());
-    in_flight_.clear();
+    waiting_.insert(waiting_.begin(), under_way_.begin(), under_way_.end());
+    under_way_.clear();
     renewal_sequence_ = 0;
     expiry_sequence_ = 0;
   }
 
-  // Returns all callers. The entries in flight may still be applied.
+  // Returns all callers. The entries under way may still be applied.
   std::vector<RequestId> take_all() {
     std::vector<RequestId> all;
-    for (const Renewal& renewal : in_flight_) all.push_back(renewal.id);
+    for (const Renewal& renewal : under_way_) all.push_back(renewal.id);
     for (const Renewal& renewal : waiting_) all.push_back(renewal.id);
-    in_flight_.clear();
+    under_way_.clear();
     waiting_.clear();
     renewal_sequence_ = 0;
     expiry_sequence_ = 0;
     return all;
   }
   bool overdue(Instant now) const {
-    return (!in_flight_.empty() && in_flight_.front().deadline <= now) ||
+    return (!under_way_.empty() && under_way_.front().deadline <= now) ||
            (!waiting_.empty() && waiting_.front().deadline <= now);
   }
-  std::size_t size() const { return waiting_.size() + in_flight_.size(); }
+  std::size_t size() const { return waiting_.size() + under_way_.size(); }
 
  private:
   // Short compared with the smallest TTL, which is a second.
   static constexpr Duration kRenewalPause = std::chrono::milliseconds(20);
 
   std::vector<Renewal> waiting_;
-  std::vector<Renewal> in_flight_;
-  std::uint64_t renewal_sequence_ = 0;  // 0: none in flight
+  std::vector<Renewal> under_way_;
+  std::uint64_t renewal_sequence_ = 0;  // 0: none under way
   std::uint64_t expiry_sequence_ = 0;
   Instant begun_{};
   Instant pause_until_{};

@@ -16,11 +16,11 @@ namespace conclave::replica {
 
 // Reads of leases in steps: there may be very many leases, and one lease may have very many keys.
 // Like the walks over keys (mvcc/walks/walk.h), a step ends when its budget is spent, so that other
-// work does not wait. A change between two steps may or may not be in the response. The lessor and
+// work does not wait. A change between two steps may or may not be in the answer. The lessor and
 // the messages must outlive a walk.
 
-// A walk calls its guard before it reads anything that depends on a lease's keys. A refusal ends
-// the walk; false ends only the step. Lease 0 has no keys. Without a guard everything may be read.
+// Asked before a walk looks at what depends on the keys of a lease. A refusal ends the walk; false
+// ends only the step. Lease 0 has no keys. Without a guard everything may be read.
 using LeaseGuard = std::function<api::Reply<bool>(std::int64_t lease)>;
 
 // Reads one lease and, if the client asks for them, its keys. A lease that ends between two steps
@@ -44,7 +44,7 @@ class LeaseKeysWalk {
 };
 
 // Reads the ids of all leases, in the order in which they expire. A lease that exists during the
-// whole walk is in the response once.
+// whole walk is in the answer once.
 class LeasesWalk {
  public:
   LeasesWalk(const lease::Lessor& lessor, etcdserverpb::LeaseLeasesResponse& response,

@@ -16,9 +16,9 @@
 
 namespace conclave::replica {
 
-// Internal calls that this member makes as steps of a client's longer call. They are executed like
-// client calls, so they meet the same permission checks and refusals as if the client had made
-// them.
+// Calls that this member makes to itself, as steps of a longer call of a client. They are carried
+// out like calls of clients, so that rights and refusals are the same as if the client itself had
+// made each of them.
 class OwnCalls {
  public:
   using CarryOut = std::function<void(RequestId id, const api::AnyCall& call, Instant now,
@@ -75,7 +75,7 @@ class OwnCalls {
   bool has_more() const { return !core_.own_answers.empty(); }
 
   // To be called when the client that waits for `response` has gone. Returns the response of the
-  // own call that is in flight for this client; null if there is none.
+  // own call that is under way for this client; null if there is none.
   const google::protobuf::Message* forget(const google::protobuf::Message* response) {
     const auto known = by_client_.extract(response);
     if (known.empty()) return nullptr;

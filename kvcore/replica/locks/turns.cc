@@ -84,7 +84,7 @@ bool Turns::is_valid(const Contender& contender) const {
 }
 
 OwnCalls::Client Turns::client_of(const Contender& contender) const {
-  // Remove the key with the member's credentials, since the user may have lost the permission.
+  // The key has to go even if its user has lost the right to it.
   static const api::Credentials kMember{.is_member = true};
   if (!contender.is_awaited) return {nullptr, &kMember};
   return {response_of(contender.call), contender.credentials ? &*contender.credentials : nullptr};
@@ -169,9 +169,9 @@ void Turns::take_queue(Number number, api::Reply<void> reply, const TxnResponse&
   park(number, *contender);
 }
 
-// Handles a call whose client has gone and whose write has an unknown outcome after a snapshot. A
-// key that was written only once is assumed to be this call's. It could also be a later call's, so
-// it is marked as in doubt, and leave() keeps it if it is first in the queue.
+// If the client has gone and no snapshot told the outcome of its entry, a key that was written only
+// once is taken for that entry's. It might be that of a later call, so it does not count as made by
+// this one: leave() then spares it if it has the turn.
 bool Turns::finds_lost_entry(Contender& contender, const etcdserverpb::RangeResponse& own) const {
   if (contender.own.create_revision != 0 || own.kvs_size() == 0) return false;
   if (own.kvs(0).version() != 1 && !contender.has_own_lease) return false;
@@ -246,7 +246,7 @@ void Turns::proceed(Instant now) {
     Contender* contender = find(number);
     if (contender == nullptr) continue;
     if (!contender->is_awaited && now >= stops_at_.value_or(kNever)) {
-      end(number, Refusal::stopped);  // a member without a quorum must still stop
+      end(number, Refusal::stopped);  // without a quorum, the member must still come to an end
     } else if (!contender->is_awaited && (contender->made_key() || !contender->ahead.key.empty())) {
       leave(number, *contender, now);
     } else {
@@ -315,7 +315,7 @@ void Turns::give_up(const google::protobuf::Message* response) {
   Contender& contender = contenders_.at(number);
   // The client has gone, and does not read the refusal.
   if (contender.is_parked) return send_away(number, contender, Refusal::no_leader);
-  answer(contender, Refusal::no_leader);  // it leaves the queue after the step in flight
+  answer(contender, Refusal::no_leader);  // it leaves the queue after the step under way
 }
 
 void Turns::drain() {
@@ -337,7 +337,7 @@ void Turns::refuse_all() {
   }
 }
 
-// Ends a call that is not parked. The contender leaves the queue after the step that is in flight.
+// Ends a call that is not parked. The contender leaves the queue after the step that is under way.
 // A write is not proposed again: the client may call again with the same lease, and a late copy
 // would rewrite that call's key.
 void Turns::interrupt(Contender& contender, Refusal refusal) {

@@ -38,10 +38,10 @@ namespace conclave::replica {
 // The member authenticates a client once, on arrival, since a wait may outlast its token. Each
 // later step checks the user's current permissions, except the removal of the key.
 //
-// A member that is stopping, or is about to be removed, removes its contenders' keys first. If it
-// is killed or has no quorum, the keys stay until their leases end. A client then keeps its place
-// by calling another member with the same lease. A restarted member does not remove keys either,
-// because no record says which calls were granted, and a key may belong to a lock's holder.
+// A member that is told to stop, or is about to be removed, removes the keys first. One that is
+// killed or without a quorum cannot: those keys stay until their leases end, and their clients keep
+// their places if they call another member with the same lease. Nor can it do so after a restart:
+// no record says which calls were granted, and the key that blocks a queue may be a holder's.
 class Turns {
  public:
   using Call = std::variant<api::LockCall, api::CampaignCall>;
@@ -58,16 +58,16 @@ class Turns {
   // Makes each contender whose predecessor has gone reread its queue.
   void proceed(Instant now);
   bool has_more() const { return !due_.empty(); }
-  // Call this when the client that owns `response` has stopped waiting.
+  // The caller that has this response no longer waits.
   void give_up(const google::protobuf::Message* response);
   // Refuses the parked calls, so that their clients ask another member, and removes their keys.
   void drain();
   // The same for all calls, parked or not, when this member can no longer apply entries.
   void refuse_all();
-  // Like drain(), for a RemovalNotice. Also refuses new calls for four election timeouts, after
-  // which the removal must have failed.
+  // Like drain(), for a RemovalNotice. New calls are refused, too, until the removal must have
+  // failed.
   void prepare_for_removal(raft::NodeId leader, Instant now);
-  // Replies to the leader that sent the RemovalNotice, once no contender is left.
+  // Tells that leader once no contender is left.
   void answer_removal_notice() {
     if (notice_from_ == 0 || !contenders_.empty()) return;
     core_.send(std::exchange(notice_from_, 0), RemovalNotice{.is_answer = true});
@@ -95,9 +95,9 @@ class Turns {
     Place ahead;                // the next older key, when this contender last read the queue
     bool is_parked = false;
     bool has_own_lease = false;  // this member has granted the lease, so no other call uses it
-    bool was_refused = false;    // a read of the queue was refused
+    bool was_refused = false;    // a read of the queue
 
-    bool is_in_doubt = false;  // true if another call may have written the key
+    bool is_in_doubt = false;  // whether it was this call that wrote the key
 
     bool made_key() const {
       return revision != 0 && (has_own_lease || (revision == own.create_revision && !is_in_doubt));
@@ -138,11 +138,11 @@ class Turns {
   // The calls that are not answered yet.
   std::unordered_map<const google::protobuf::Message*, Number> by_response_;
   std::deque<std::pair<Instant, Number>> entries_;  // when a call that has not entered times out
-  std::vector<Number> due_;                         // continued by the next proceed()
-  std::optional<Instant> stops_at_;                 // when a draining member stops removing keys
-  std::optional<Instant> closed_until_;             // set by a RemovalNotice
-  raft::NodeId notice_from_ = 0;                    // the leader that awaits our reply
-  std::vector<Number> later_;                       // continued after the next tick
+  std::vector<Number> due_;                         // go on in the next proceed()
+  std::optional<Instant> stops_at_;      // of a member that drains: when it gives up the keys
+  std::optional<Instant> closed_until_;  // since a RemovalNotice
+  raft::NodeId notice_from_ = 0;         // waits for the answer
+  std::vector<Number> later_;            // go on after the next tick
 };
 
 }  // namespace conclave::replica

@@ -30,8 +30,8 @@ class Departure {
   void accepted(raft::NodeId peer) { dismissed_by_.erase(peer); }
   // The reason why this member must end, if it must.
   const std::optional<std::string>& dismissal() const { return dismissal_; }
-  // Returns why the member must also stay stopped after a restart. One witness suffices if the
-  // membership records its data incarnation, since removed members may be a majority of their own.
+  // The reason why it must also stay stopped. One witness is enough for that, if the membership has
+  // recorded its data directory: members that were given up may be a majority among themselves.
   std::optional<std::string> banishment() const;
 
  private:
@@ -41,7 +41,7 @@ class Departure {
   };
 
   Core& core_;
-  Instant ends_at_{};  // set once this member is removed
+  Instant ends_at_{};  // once it is removed
   std::map<raft::NodeId, Dismissal> dismissed_by_;
   std::optional<std::string> dismissal_;
 };

@@ -115,7 +115,7 @@ Duration Elections::Wait::note(std::uint64_t oldest, Instant now) {
 void Elections::hand_over_if_disk_hangs(std::uint64_t ready_number, std::uint64_t batch_number,
                                         Duration time_for_batch, Instant now) {
   if (!core_.leads()) batch_number = 0;
-  // Allow extra time for a large batch, which would be just as slow on any other member.
+  // A large batch is as large on every other member.
   const Duration longest = std::max(for_log_.note(ready_number, now),
                                     for_store_.note(batch_number, now) - time_for_batch);
   if (longest >= 3 * core_.options.election_timeout()) hand_over();

@@ -26,7 +26,7 @@ class Elections {
 
   // Returned if the leader or its term has changed since the last call.
   struct Change {
-    bool began_to_lead = false;  // both fields refer to this member
+    bool began_to_lead = false;  // this member
     bool ceased_to_lead = false;
   };
   std::optional<Change> take_change();
@@ -49,7 +49,7 @@ class Elections {
   // Returns the reachable voter with the longest log that can take over; 0 if there is none.
   raft::NodeId best_successor() const;
   // `ready_number`: the oldest write to the log that is not synced yet; 0: none. `batch_number`:
-  // the batch that the store has yet to commit; 0: none. That commit may take `time_for_batch`.
+  // the batch that the store has yet to commit; 0: none. Its size may take `time_for_batch`.
   void hand_over_if_disk_hangs(std::uint64_t ready_number, std::uint64_t batch_number,
                                Duration time_for_batch, Instant now);
 
@@ -63,11 +63,11 @@ class Elections {
   Instant led_at_{};  // the last tick at which there was a leader
 
   std::optional<Instant> campaign_at_;  // the leader is known to be gone
-  int campaigns_ = 0;                   // since the leader has gone; includes others' campaigns
+  int campaigns_ = 0;                   // since then, also by other members
 
   std::set<raft::NodeId> leaving_;
 
-  // Tracks the oldest unfinished job of a disk, and since when it has been the oldest.
+  // A job of a disk, and since when it is the oldest unfinished one.
   struct Wait {
     Duration note(std::uint64_t oldest, Instant now);  // returns how long it has lasted
 

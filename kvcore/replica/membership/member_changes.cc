@@ -67,7 +67,7 @@ api::Reply<void> MemberChanges::propose(const MemberChange& change, std::string 
   }
 }
 
-// Sends the member a RemovalNotice. Returns true once it replies, or after an election timeout.
+// A member that does not answer is removed after an election timeout.
 bool MemberChanges::has_had_notice(raft::NodeId member, Instant now) {
   if (core_.peer_levels.present(member) == kUnknownLevel || !contacts_.is_there(member, now) ||
       !core_.raft.config().is_voter(member)) {
@@ -222,7 +222,7 @@ void MemberChanges::answer_moves() {
 }
 
 void MemberChanges::expire(Instant now) {
-  // Forget notices before their members accept calls again; see Turns::prepare_for_removal().
+  // Before the member takes calls again: Turns::prepare_for_removal().
   std::erase_if(notices_, [&](const auto& notice) {
     return now - notice.second.sent >= 2 * core_.options.election_timeout();
   });

@@ -69,7 +69,7 @@ class MemberChanges {
   Elections& elections_;
   Contacts contacts_;
   std::vector<LeaderMove> moves_;
-  std::map<raft::NodeId, Notice> notices_;  // the RemovalNotices sent for pending removals
+  std::map<raft::NodeId, Notice> notices_;  // of the removals that are asked for
 };
 
 }  // namespace conclave::replica

@@ -12,8 +12,8 @@
 namespace conclave::replica {
 namespace {
 
-// Lineages start at this number, and rise in random steps. One member id in 2^28 falls into their
-// range by chance, which has no effect until that member is removed.
+// Lineages rise from this number on, in random steps. A member's id falls into their range once in
+// 2^28 times, and then changes nothing until that member is removed.
 constexpr std::uint64_t kLineagesBegin = std::uint64_t{0xc0c1a7e} << 36;
 constexpr std::uint64_t kLineagesEnd = kLineagesBegin + (std::uint64_t{1} << 36);
 constexpr std::uint64_t kLineageStepMax = 1 << 26;
@@ -181,7 +181,7 @@ void Membership::take_over(Membership&& other) {
   const Level level = level_;
   *this = std::move(other);
   version_ = version;
-  raise_level(level);  // a snapshot from an older leader may have no level
+  raise_level(level);  // a leader that states no level sends none
 }
 
 std::string Membership::encode() const {

@@ -30,11 +30,11 @@ struct Member {
   friend bool operator==(const Member&, const Member&) = default;
 };
 
-// Whether the first leader of a restored cluster must still raise the revision to the current time.
+// Whether the first leader of a restored cluster has still to raise the revision to its clock.
 enum class Dating : std::uint8_t {
   done,
-  wanted,    // the restore has bumped the revision too, so an older release may serve
-  required,  // the membership is stored in a version that older releases refuse
+  wanted,    // the restore has skipped revisions too, so a program that cannot do it may serve
+  required,  // the stored membership has a version that such a program refuses
 };
 
 void show(const Member& member, etcdserverpb::Member& shown);
@@ -52,6 +52,7 @@ Member member_of_record(const MemberRecord& record);
 // the log, the store or a peer.
 class Membership {
  public:
+  // The membership of a new cluster.
   Membership() = default;
   explicit Membership(const std::vector<Member>& members);
 
@@ -69,9 +70,9 @@ class Membership {
   void set_dating(Dating dating);
   // Whether there has ever been a second member, or a --force-new-cluster.
   bool has_had_others() const { return members_.size() > 1 || !removed_.empty(); }
-  // Each --force-new-cluster starts a new lineage. Members of different lineages do not
-  // communicate, although they share a cluster id. It is 0 if no release after 0.8 has forced the
-  // cluster. The number is stored among the ids of removed members, which every release preserves.
+  // Each --force-new-cluster begins a new lineage, and nothing passes between two of them, although
+  // they have the same cluster id. 0: the cluster was never forced, or only by release 0.8 or
+  // earlier. The number is kept among the ids of removed members, which every release hands on.
   std::uint64_t lineage() const;
   bool descends_from(std::uint64_t lineage) const;
   // The lineage that follows this one, for a random number.

@@ -10,7 +10,7 @@
 namespace conclave::replica {
 namespace {
 
-// Returns the first host in the member's peer URLs that is neither a wildcard nor loopback.
+// The first host in the member's peer URLs that says more than "localhost" does.
 std::optional<std::string> telling_host_of(const Member& member) {
   for (const std::string& text : member.peer_urls) {
     const Result<Url> url = parse_url(text);

@@ -9,9 +9,9 @@
 
 namespace conclave::replica {
 
-// Returns the client URLs that the member must publish. A wildcard address is normally advertised
-// as "localhost", which on another member's host would reach the wrong member. So in a cluster of
-// several members, the host of the member's peer URL is used instead.
+// The client URLs that the member has to publish. "localhost" would lead a client on another
+// member's host to that member. So where it stands for a wildcard address, a member of a larger
+// cluster gives the host of its peer URL instead.
 std::vector<std::string> advertised_client_urls(const Options& options,
                                                 const Membership& membership);
 
@@ -30,7 +30,7 @@ class Publication {
   Proposals& proposals_;
   Instant due_{};
   std::vector<std::string> client_urls_;
-  std::uint64_t client_urls_version_ = 0;  // the membership version behind client_urls_
+  std::uint64_t client_urls_version_ = 0;  // of the membership from which they were derived
 };
 
 }  // namespace conclave::replica

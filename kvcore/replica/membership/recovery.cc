@@ -45,7 +45,7 @@ void Recovery::propose_entry(Instant now) {
   if (proposed_ != Instant{} && now - proposed_ < core_.options.election_timeout()) return;
   proposed_ = now;
   Proposal nothing;
-  nothing.mutable_lease_renew();  // an empty renewal is a no-op
+  nothing.mutable_lease_renew();  // of no lease
   proposals_.propose_own(std::move(nothing), now);
 }
 

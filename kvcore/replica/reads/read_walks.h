@@ -22,16 +22,16 @@
 
 namespace conclave::replica {
 
-// Schedules long reads, which did not finish in their first step. They run one step at a time
-// between other work, so that even many reads of the whole store cannot block a write.
+// Long reads, which did not end in their first step. They take turns, one step at a time between
+// other work, so that no number of readers of the whole store holds up a write.
 //
-// Clients are served round-robin, and so are each client's reads. So a thousand reads from one
-// client delay others no more than one read. Only a client's first few reads are in flight. A
-// response grows while its ResponseRoom allows. A read that waits longer than Limits::wait_timeout
-// for a step, because its client does not read, is refused as too many requests.
+// Clients take turns, and then the reads of each, so a client delays the others no more with a
+// thousand reads than with one. Only its first few are under way; the others wait to begin. A
+// response grows while its room allows it. A read that waits longer than Limits::wait_timeout for a
+// step is refused as too many requests: that happens when its client does not read.
 //
-// Calls without a ResponseRoom count as one client. While their unfinished responses exceed
-// Limits::bytes, only the oldest of them continues.
+// Calls without a room count as one client. While their unfinished responses exceed Limits::bytes,
+// only the oldest goes on.
 class ReadWalks {
  public:
   using Walk =
@@ -40,7 +40,7 @@ class ReadWalks {
   // The room for the response of a call; null if it has none.
   using Rooms = std::function<api::ResponseRoom*(RequestId id)>;
   struct Limits {
-    std::size_t count = 100;  // the most reads in flight without a ResponseRoom
+    std::size_t count = 100;  // reads without a room that are under way
     std::uint64_t bytes = 256 << 20;
     Duration wait_timeout{std::chrono::seconds(60)};
   };
@@ -54,29 +54,29 @@ class ReadWalks {
   // Small enough that a step hardly delays a waiting write.
   static mvcc::WalkBudget budget_of_step() { return {300 * 9, 256 << 10}; }
 
-  // A read makes its first step at once. The step is shortened if memory is scarce, or if this turn
-  // has used up its budget for first steps. Each client then still gets a small allowance, so that
-  // short reads wait neither for memory nor for another client's flood.
+  // A read makes its first step at once. That is a short one if its response has no room, or if
+  // this turn has had many first steps. Then each client gets a little more, so that short reads
+  // wait neither for memory nor for another client's flood.
   struct FirstStep {
     api::ResponseRoom* room = nullptr;
-    mvcc::WalkBudget budget;  // if spent, skip the step and call add_later()
+    mvcc::WalkBudget budget;  // spent: make no step, and call add_later()
     bool has_room = true;
   };
   FirstStep plan_first_step(RequestId id) const;
-  // `left` is the unused budget, and `bytes` the response's size. On false, clear the response and
-  // call add_later(). On true, respond if the read is complete, and otherwise call add().
+  // `left`: of the step's budget; `bytes`: of the response. False: clear the response, and call
+  // add_later(). True: answer the read if it is complete, else call add().
   bool end_first_step(const FirstStep& step, mvcc::WalkBudget left, std::uint64_t bytes,
                       bool is_complete);
 
   // Adds a read that has made its first step.
   void add(RequestId id, google::protobuf::Message* response, Walk walk, Instant now);
-  // Adds a read that starts once it is among its client's first few reads, and memory is available.
+  // Adds a read that begins when it is among the first of its client, and has room.
   void add_later(RequestId id, google::protobuf::Message* response, Begin begin, Instant now);
 
   bool has_more() const { return next().has_value(); }
-  // Makes one step of one read, if one may go on. Returns its response if that ended it.
+  // Makes one step of one read, if one may go on. Returns its answer if that ended it.
   std::optional<Answer> step(Instant now);
-  // Whether this turn allows another step. Queued reads get as much work as new reads have used.
+  // Whether this turn allows another step: waiting reads get as much time as new ones took.
   bool has_time() const { return stepped_work_ < first_work_ + allowed_work_; }
   void end_turn();
 

@@ -22,7 +22,7 @@ void Reads::read_linearizable(RequestId id, const api::AnyCall& call, Instant no
 }
 
 void Reads::read_applied(RequestId id, const api::AnyCall& call, Instant now) {
-  // Listing all leases needs permissions for each lease's keys, so its walk checks them instead.
+  // The list of all leases needs rights to the keys of each, which its walk checks step by step.
   if (core_.state.accounts().enabled() && !std::holds_alternative<api::LeaseLeasesCall>(call)) {
     if (auto allowed = callers_.check(call, now); !allowed) return core_.answer(id, allowed);
   }
@@ -102,8 +102,8 @@ void Reads::walk(RequestId id, Response* response, Begin begin, Instant now) {
   walks_.add_later(id, response, begin_later, now);
 }
 
-// The permissions that a client needs depend on the keys of a lease, which may change between two
-// steps. So the walk checks them whenever it looks at a lease.
+// The rights that a client needs depend on the keys of a lease, which may change between two steps.
+// So the walk checks them whenever it looks at a lease.
 template <class Call, class Begin>
 void Reads::walk_leases(RequestId id, const Call& call, Begin begin, Instant now) {
   const bool is_member = call.credentials != nullptr && call.credentials->is_member;
@@ -129,12 +129,12 @@ void Reads::walk_leases(RequestId id, const Call& call, Begin begin, Instant now
 
 void Reads::complete_write(RequestId id, google::protobuf::Message* response,
                            mvcc::ResponseWalk& walk, mvcc::WalkBudget& slice, Instant now) {
-  // Unlike a read, a write's response cannot be discarded and restarted later. So build only a
-  // short part of it before asking for memory.
+  // Unlike a read, it cannot give back what it has and begin again later. So it makes only a short
+  // response before it asks for memory.
   mvcc::WalkBudget given{
       std::min(ReadWalks::budget_of_first_step().work, core_.options.apply_slice.work),
       api::ResponseRoom::kShortBytes};
-  // An internal call reads little and must learn its outcome, so it gets no limit.
+  // A member's own writes read little, and must not end without their outcome.
   if (is_own_call(id)) given = mvcc::WalkBudget::unlimited();
   mvcc::WalkBudget left = given;
   const api::Reply<bool> done = walk.step(left);
@@ -159,7 +159,7 @@ void Reads::begin_round(Instant now) {
 }
 
 // Identifies a round of ReadIndex. It is never used again, not even after a restart: otherwise a
-// late response to an earlier round could confirm a new one.
+// late answer to an earlier round could confirm a new one.
 std::string Reads::context() const {
   return std::to_string(core_.options.incarnation) + "." + std::to_string(round_);
 }
@@ -185,7 +185,7 @@ void Reads::confirm(const std::vector<raft::ReadState>& states) {
 }
 
 void Reads::serve_confirmed(Instant now) {
-  // A client takes a response as a sign that this member serves, so wait until the member has data.
+  // A client takes the answer as a sign that this member serves. So the reads wait until it does.
   if (confirmed_.empty() || !core_.has_data()) return;
   while (!confirmed_.empty() && confirmed_.begin()->first <= core_.state.applied_index()) {
     const Waiting read = confirmed_.begin()->second;

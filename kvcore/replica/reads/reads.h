@@ -29,9 +29,9 @@ class Reads {
         walks_(core.options.walks) {}
 
   void read_linearizable(RequestId id, const api::AnyCall& call, Instant now);
-  // Checks the client's permissions, then answers at once or, if the response is long, in steps.
+  // Checks the client's rights, then answers at once or, if the response is long, in steps.
   void read_applied(RequestId id, const api::AnyCall& call, Instant now);
-  // Responds with only the status fields that /health, /metrics and /version show without a login.
+  // Answers with the part of the status that /health, /metrics and /version tell without a login.
   void read_public_status(RequestId id, const api::StatusCall& call, Instant now);
 
   // Reads the records for the response of a write that was just applied, and answers its caller:
@@ -86,7 +86,7 @@ class Reads {
   std::vector<Waiting> waiting_;
   std::vector<Waiting> in_round_;
   std::multimap<raft::Index, Waiting> confirmed_;
-  std::uint64_t waiting_bytes_ = 0;  // the size of the requests in the three lists above
+  std::uint64_t waiting_bytes_ = 0;  // of all three
   std::uint64_t round_ = 0;
   Instant round_began_{};
 };

@@ -12,8 +12,8 @@
 namespace conclave::replica {
 namespace {
 
-constexpr std::uint64_t kSnapshotChunkBytes = 1 << 20;
-// The longest frame that a writer can make has one chunk and one more record.
+constexpr std::uint64_t kPieceBytes = 1 << 20;
+// The longest frame that a writer can make has one piece and one more record.
 constexpr std::uint32_t kFrameBytesMax = 1U << 31;
 constexpr std::size_t kFrameHeadBytes = 5;
 constexpr std::size_t kFrameTailBytes = 4;
@@ -73,8 +73,7 @@ Result<std::optional<std::string>> SnapshotWriter::next() {
       return std::optional(std::move(out));
     case Part::leases: {
       std::string pairs;
-      for (; next_lease_ < state_.leases.size() && pairs.size() < kSnapshotChunkBytes;
-           ++next_lease_) {
+      for (; next_lease_ < state_.leases.size() && pairs.size() < kPieceBytes; ++next_lease_) {
         const lease::RecordWrite lease = lease::encode_record(state_.leases[next_lease_]);
         add_pair(pairs, lease.key, lease.value.value());
       }
@@ -106,14 +105,14 @@ Result<std::optional<std::string>> SnapshotWriter::next() {
   return std::optional<std::string>();
 }
 
-// Reads the records of one chunk, and notes where the next one begins.
+// Reads the records of one piece, and notes where the next one begins.
 Result<std::string> SnapshotWriter::next_records() {
   std::string pairs;
   const std::string end = mvcc::record_key({state_.head.revision() + 1, 0}, false);
   const std::string begin = std::exchange(next_record_, end);
   const Result<void> scanned = storage_->scan(mvcc::Table::records, begin, end,
                                               [&](std::string_view key, std::string_view value) {
-                                                if (pairs.size() >= kSnapshotChunkBytes) {
+                                                if (pairs.size() >= kPieceBytes) {
                                                   next_record_ = key;
                                                   return false;
                                                 }
@@ -227,7 +226,7 @@ Result<void> SnapshotReader::begin_anew(const NewBeginning& beginning) {
   if (Result<void> restored = alarms.restore(head_->alarms()); !restored) return restored;
   alarms.forget_quotas();
   head_->set_alarms(alarms.encode());
-  // The new cluster keeps the old level. A revision bump needs at least kAccountsLevel.
+  // The data keep their level, and the first level knows no revisions that were skipped.
   Membership former;
   Membership members;
   if (Result<void> restored = former.restore(head_->membership()); !restored) return restored;

@@ -17,7 +17,7 @@ namespace conclave::replica {
 
 // Snapshots as streams of bytes, in the format of SNAPSHOT.md.
 
-// The part of a snapshot that is captured at once: everything except the records.
+// The part of a snapshot that is taken at once: everything but the records.
 struct SnapshotState {
   SnapshotHead head;
   std::vector<lease::Record> leases;  // in any order
@@ -26,16 +26,16 @@ struct SnapshotState {
 // The message that offers the snapshot with this head to raft.
 raft::Message message_of(const SnapshotHead& head);
 
-// Writes a snapshot, chunk by chunk.
+// Writes a snapshot, piece by piece.
 //
 // The storage must have committed everything up to the position in the head, and no compaction may
-// remove anything from it until the last chunk is made. Threads: any, one at a time; next() blocks
+// remove anything from it until the last piece is made. Threads: any, one at a time; next() blocks
 // for reads of the storage.
 class SnapshotWriter {
  public:
   SnapshotWriter(SnapshotState state, std::shared_ptr<const mvcc::Storage> storage);
 
-  // Returns the next chunk, about a MiB; nothing at the end. Errors: the storage's.
+  // Returns the next piece, about a MiB; nothing at the end. Errors: the storage's.
   Result<std::optional<std::string>> next();
 
  private:
@@ -53,7 +53,7 @@ class SnapshotWriter {
   std::uint32_t crc_ = 0;
 };
 
-// The changes to a snapshot's head when the snapshot starts a new cluster.
+// Changes for a new cluster that begins with a snapshot of another one.
 struct NewBeginning {
   std::string membership;
   // If above 0, the new cluster raises its revision by this much and compacts everything older. So
@@ -62,7 +62,7 @@ struct NewBeginning {
   std::int64_t revision_bump = 0;
 };
 
-// Reads a snapshot, however it is cut into chunks, into an empty storage. If finish() was not
+// Reads a snapshot, however it is cut into pieces, into an empty storage. If finish() was not
 // reached, the storage must be thrown away.
 class SnapshotReader {
  public:
@@ -81,7 +81,7 @@ class SnapshotReader {
   std::uint64_t record_count() const { return record_count_; }
   std::uint64_t byte_count() const { return byte_count_; }
   std::uint32_t checksum() const { return crc_; }
-  // Whether a seal (padding and SHA-256) follows the last frame. The caller must check that hash.
+  // Whether a seal follows the end. Its hash is for the caller to check.
   bool is_sealed() const { return ended_ && !buffer_.empty(); }
 
   // Called before finish(), which writes the changed head. head() shows the result.

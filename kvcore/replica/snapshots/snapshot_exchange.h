@@ -19,11 +19,11 @@ class SnapshotExchange {
   SnapshotExchange(Core& core, Checkpoints& checkpoints, const QueueWrites& queue_writes)
       : core_(core), checkpoints_(checkpoints), queue_writes_(queue_writes) {}
 
-  // Captures everything except the records, which the driver reads once the store has committed
-  // them. Until the last record is sent, compaction removes nothing. Otherwise the snapshot could
-  // have a key's first version but not its deletion, which would bring the key back.
+  // Takes everything but the records now. The driver reads those once the store has all of them.
+  // Until the last one is sent, the store removes nothing that a compaction leaves over: a reader
+  // that met a key's first version but not its deletion would bring the key back.
   //
-  // `to` is the receiving member and `term` the leader's term. Both are 0 for a client's snapshot.
+  // `to`: a member that the leader of `term` sends it to; 0 and 0 for a client's.
   std::uint64_t begin(raft::NodeId to, raft::Term term);
   // Puts the snapshots that the store is ready for into the output.
   void hand_out();
@@ -34,7 +34,7 @@ class SnapshotExchange {
   // See Replica::snapshot_arrived().
   void arrived(const raft::Message& message, std::unique_ptr<StateMachine> state);
   void discard_unwanted();
-  // Starts replacing the store and the log with the received snapshot, as `ready` demands.
+  // Puts the received snapshot in the place of store and log, as raft asks.
   void install(const raft::Ready& ready);
   // Whether the write of this Ready to the log completes the installation.
   bool completes_installation(std::uint64_t ready_number) const {
@@ -48,7 +48,7 @@ class SnapshotExchange {
     std::uint64_t number = 0;
     raft::NodeId to = 0;
     raft::Index index = 0;
-    std::uint64_t batch = 0;  // the store must commit this batch before the records are read
+    std::uint64_t batch = 0;  // the store must have committed this one before
     std::optional<SnapshotState> state;
     mvcc::Hold hold;
   };

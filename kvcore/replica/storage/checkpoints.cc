@@ -9,12 +9,12 @@
 namespace conclave::replica {
 namespace {
 
-// Assumes that a slow disk writes 16 MB a second.
+// At 16 MB a second.
 Duration time_to_write(std::uint64_t bytes) {
   return std::chrono::microseconds(bytes / 16);
 }
 
-// Assumes that a slow disk also needs a second for every 100,000 records.
+// At 100,000 records a second.
 Duration time_to_commit(const mvcc::Batch& batch) {
   return time_to_write(batch.byte_count) + std::chrono::microseconds(batch.writes.size() * 10);
 }
@@ -79,9 +79,9 @@ void Checkpoints::batch_committed(std::uint64_t size_bytes, std::uint64_t size_i
   size_bytes_ = size_bytes;
   size_in_use_bytes_ = size_in_use_bytes;
   core_.state.store().batch_committed();
-  // A power cut may still undo this commit, but not the previous commit. The state that was found
-  // at the start is not proven durable, because after a failed sync the page cache can show pages
-  // that are not on disk.
+  // A power cut may still take back this commit, but not the one before it. The state that was
+  // found at the start proves nothing: after a failed sync the page cache shows pages that are on
+  // no disk.
   const raft::Index proven = std::exchange(applied_in_committed_, applied_in_batch_);
   raft::Index index = proven;
   if (core_.is_grouped()) {
@@ -146,7 +146,7 @@ void Checkpoints::begin_defragmentation() {
   defragmentation_out_ = true;
   ++defragmentation_count_;
   time_for_defragmentation_ = time_to_write(size_in_use_bytes_);
-  if (batch_out_) time_for_defragmentation_ += 2 * time_for_batch_;  // that batch is copied too
+  if (batch_out_) time_for_defragmentation_ += 2 * time_for_batch_;  // it is copied, too
 }
 
 void Checkpoints::defragmented(bool done, std::uint64_t size_bytes,

@@ -29,7 +29,7 @@ class Checkpoints {
   std::uint64_t committed_count() const { return batch_out_ ? taken_count_ - 1 : taken_count_; }
   // The number of the batch that the store should be committing now; 0: none.
   std::uint64_t awaited_batch() const;
-  // How long a slow but healthy disk may need to commit the awaited batch.
+  // How long a slow but sound disk may take for that batch's size.
   Duration time_for_batch() const { return time_for_batch_; }
   // Whether everything applied is committed to the store.
   bool is_settled() const { return !batch_out_ && entry_count_ == 0; }
@@ -52,15 +52,15 @@ class Checkpoints {
   void defragment(RequestId id) { defragmentations_.push_back(id); }
   void begin_defragmentation();
   void defragmented(bool done, std::uint64_t size_bytes, std::uint64_t size_in_use_bytes);
-  // The number of the defragmentation that is in flight; 0: none.
+  // The number of the defragmentation that is under way; 0: none.
   std::uint64_t awaited_defragmentation() const {
     return defragmentation_out_ ? defragmentation_count_ : 0;
   }
-  // How long a slow but healthy disk may need for the defragmentation and the batch before it.
+  // How long a slow but sound disk may take for it, and for the batch before it.
   Duration time_for_defragmentation() const { return time_for_defragmentation_; }
 
   std::size_t callers() const { return defragmentations_.size(); }
-  // Schedules a defragmentation if one is due. Callers never time out, as copying may take long.
+  // Callers have no deadline, since a large file takes long to copy. Asks for a copy that is due.
   void expire(Instant now);
   void abandon(api::Refusal refusal);
 
@@ -75,8 +75,8 @@ class Checkpoints {
   bool flush_wanted_ = false;
   Instant since_{};  // when the next batch began to gather
   std::uint64_t entry_count_ = 0;
-  raft::Index applied_in_batch_ = 0;      // the applied index in the last batch taken
-  raft::Index applied_in_committed_ = 0;  // the same for the last batch committed
+  raft::Index applied_in_batch_ = 0;      // by the last batch that was taken
+  raft::Index applied_in_committed_ = 0;  // by the last one that was committed
   std::uint64_t size_bytes_ = 0;
   std::uint64_t size_in_use_bytes_ = 0;
   // The sizes of the snapshot that is being installed.

@@ -42,7 +42,7 @@ class Compactions {
     RequestId id;
     std::int64_t revision;
     Instant deadline;
-    std::optional<std::uint64_t> batch;  // the batch with the last removal, once all are done
+    std::optional<std::uint64_t> batch;  // with the last removal; none: not all is removed yet
   };
 
   void propose_if_due(Instant now);
@@ -54,7 +54,7 @@ class Compactions {
   const Quota& quota_;
   AutoCompactor compactor_;
   std::vector<Waiting> waiting_;
-  bool hash_due_ = false;  // allows one hashing step per tick
+  bool hash_due_ = false;  // once a tick
 };
 
 }  // namespace conclave::replica

@@ -10,13 +10,13 @@ namespace {
 constexpr RequestId kOwnRequest = std::numeric_limits<RequestId>::max();
 
 HashChecks::Options check_options(const Core& core) {
-  constexpr Duration kHashTimeout = std::chrono::seconds(60);
+  constexpr Duration kPatience = std::chrono::seconds(60);
   constexpr std::int64_t kFirstRevision = 1;
   // A new or recovering member has no data of its own to compare.
   const bool has_data =
       core.state.store().current_revision() > kFirstRevision && !core.options.repairs;
   return {core.options.corrupt_check_interval, core.options.initial_corrupt_check && has_data,
-          kHashTimeout, core.options.incarnation};
+          kPatience, core.options.incarnation};
 }
 
 }  // namespace
@@ -38,7 +38,7 @@ void CorruptionChecks::tick(Instant now) {
 
   const HashChecks::Work work = checks_.next(view, now);
   for (const auto& [to, question] : work.questions) core_.send(to, question);
-  for (const auto& [to, response] : work.answers) core_.send(to, response);
+  for (const auto& [to, answer] : work.answers) core_.send(to, answer);
   for (const raft::NodeId member : work.differ) {
     Proposal proposal;
     *proposal.mutable_alarm_change() = alarm_change(etcdserverpb::CORRUPT, member);

@@ -10,8 +10,8 @@
 
 namespace conclave::replica {
 
-// Drives HashChecks on this member: hashes the data when a check asks for it, and raises the alarm
-// CORRUPT for a member whose data differ.
+// This member's part in HashChecks: it hashes its data when a check wants that, and raises the
+// alarm CORRUPT for a member whose data differ.
 class CorruptionChecks {
  public:
   CorruptionChecks(Core& core, Proposals& proposals, Reads& reads);
@@ -20,7 +20,7 @@ class CorruptionChecks {
   void receive(raft::NodeId from, const HashQuestion& question, Instant now) {
     checks_.receive(from, question, now);
   }
-  void receive(raft::NodeId from, const HashAnswer& response) { checks_.receive(from, response); }
+  void receive(raft::NodeId from, const HashAnswer& answer) { checks_.receive(from, answer); }
 
   // Removes this check's hash result from the output before the driver sees it. The member computes
   // the hash like a client's HashKV, under a reserved request id.

@@ -13,8 +13,9 @@ namespace conclave::replica {
 // thread, and finish their jobs independently. The replica's driver (the server or a simulation)
 // asks this class which job to give them.
 //
-// A write that must be synced goes to the log at once. A write that nobody waits for, such as a new
-// commit index alone, is sent with the next synced write, so the log thread wakes half as often.
+// A write that must be synced goes to the log at once. One that nobody waits for, such as a new
+// commit index alone, goes along with the next that must be synced: so the log thread wakes half as
+// often.
 //
 // A snapshot that replaces store and log is installed in this order:
 //   1. the store commits everything that it was given before;

@@ -15,7 +15,7 @@ constexpr Duration kAskAgain = std::chrono::seconds(1);
 
 HashChecks::Work HashChecks::next(const View& view, Instant now) {
   Work work;
-  send_responses(view, work);
+  send_answers(view, work);
   begin_if_due(view, now);
   if (round_) {
     ask(view, now, work);
@@ -29,12 +29,12 @@ HashChecks::Work HashChecks::next(const View& view, Instant now) {
   return work;
 }
 
-void HashChecks::send_responses(const View& view, Work& work) {
-  for (const auto& [to, response] : std::exchange(responses_, {})) {
+void HashChecks::send_answers(const View& view, Work& work) {
+  for (const auto& [to, answer] : std::exchange(answers_, {})) {
     if (to == view.self) {
-      receive(to, response);
+      receive(to, answer);
     } else {
-      work.answers.emplace_back(to, response);
+      work.answers.emplace_back(to, answer);
     }
   }
 }
@@ -54,7 +54,7 @@ void HashChecks::begin_if_due(const View& view, Instant now) {
     if (now < *next_at_) return;
     next_at_ = now + options_.interval;
   }
-  round_ = Round{next_number_++, view.revision, view.members, now + options_.timeout, {}, {}};
+  round_ = Round{next_number_++, view.revision, view.members, now + options_.patience, {}, {}};
 }
 
 void HashChecks::ask(const View& view, Instant now, Work& work) {
@@ -75,7 +75,7 @@ void HashChecks::ask(const View& view, Instant now, Work& work) {
 // One hash at a time, since each reads the whole store.
 void HashChecks::begin_hash(const View& view, Instant now, Work& work) {
   std::erase_if(asked_, [&](const auto& each) {
-    return now - each.second.at > options_.timeout;  // the asking member has stopped waiting
+    return now - each.second.at > options_.patience;  // the asking member has stopped waiting
   });
   if (hashing_) return;
   const auto due = std::ranges::find_if(
@@ -92,9 +92,9 @@ HashChecks::Groups HashChecks::groups(raft::NodeId self) const {
   if (own == round_->answers.end() || own->second.compact_revision == HashAnswer::kNoHash) {
     return groups;
   }
-  for (const auto& [member, response] : round_->answers) {
-    if (response.compact_revision != own->second.compact_revision) continue;
-    groups[response.hash].push_back(member);
+  for (const auto& [member, answer] : round_->answers) {
+    if (answer.compact_revision != own->second.compact_revision) continue;
+    groups[answer.hash].push_back(member);
   }
   return groups;
 }
@@ -145,16 +145,16 @@ void HashChecks::receive(raft::NodeId from, const HashQuestion& question, Instan
   asked_[from] = {from, question, now};
 }
 
-void HashChecks::receive(raft::NodeId from, const HashAnswer& response) {
-  if (round_ && round_->number == response.number && round_->members.contains(from)) {
-    round_->answers[from] = response;
+void HashChecks::receive(raft::NodeId from, const HashAnswer& answer) {
+  if (round_ && round_->number == answer.number && round_->members.contains(from)) {
+    round_->answers[from] = answer;
   }
 }
 
 void HashChecks::hashed(const HashAnswer& hash) {
   if (!hashing_) return;
-  responses_.emplace_back(hashing_->by,
-                          HashAnswer{hashing_->question.number, hash.compact_revision, hash.hash});
+  answers_.emplace_back(hashing_->by,
+                        HashAnswer{hashing_->question.number, hash.compact_revision, hash.hash});
   hashing_.reset();
 }
 

@@ -38,18 +38,18 @@ struct HashAnswer {
 // Finds a member whose data differ from those of the others. With correct programs on sound
 // hardware there is none.
 //
-// The leader regularly asks all members, including itself, for a hash. If more than half agree, it
-// reports the others. Without such a majority it reports member 0, which means all, as in etcd. A
-// member that starts with data also asks once, and must not serve if at least as many members
-// differ from it as agree with it.
+// The leader regularly asks all members, itself among them. If more than half of them agree, the
+// others are reported; if there is no such majority, member 0 stands for all of them, as in etcd.
+// Besides, a member that starts with data asks the others once: it must not serve if at least as
+// many differ from it as agree with it.
 //
 // Pure: the owner passes in time, answers and hashes, and carries out the Work that next() returns.
 class HashChecks {
  public:
   struct Options {
     Duration interval{};    // between the leader's checks; zero: none
-    bool at_start = false;  // check once at the start; for a member with data
-    Duration timeout{};     // a member that has not answered by then is left out
+    bool at_start = false;  // of a member that has data and is not alone
+    Duration patience{};    // a member that has not answered by then is left out
     // The number of the first request. It must differ in each run of the process, so that a late
     // response to an earlier run cannot match.
     std::uint64_t first_number = 0;
@@ -73,7 +73,7 @@ class HashChecks {
 
   Work next(const View& view, Instant now);
   void receive(raft::NodeId from, const HashQuestion& question, Instant now);
-  void receive(raft::NodeId from, const HashAnswer& response);
+  void receive(raft::NodeId from, const HashAnswer& answer);
   void hashed(const HashAnswer& hash);  // `number` is ignored
 
   // The check at the start has not ended.
@@ -99,7 +99,7 @@ class HashChecks {
   // The members that can be compared with this one, by their hash.
   using Groups = std::map<std::uint32_t, std::vector<raft::NodeId>>;
 
-  void send_responses(const View& view, Work& work);
+  void send_answers(const View& view, Work& work);
   void begin_if_due(const View& view, Instant now);
   void ask(const View& view, Instant now, Work& work);
   void begin_hash(const View& view, Instant now, Work& work);
@@ -116,7 +116,7 @@ class HashChecks {
   // The latest question of each member to this one, and the one whose hash is being computed.
   std::map<raft::NodeId, Asked> asked_;
   std::optional<Asked> hashing_;
-  std::vector<std::pair<raft::NodeId, HashAnswer>> responses_;
+  std::vector<std::pair<raft::NodeId, HashAnswer>> answers_;
 };
 
 }  // namespace conclave::replica

@@ -9,12 +9,12 @@ using api::Refusal;
 
 // Estimates the bytes in flight from two sums: the unapplied log entries, and this member's pending
 // proposals. Most writes are in both, so it takes the larger sum instead of adding them.
-std::uint64_t Quota::bytes_in_flight() const {
+std::uint64_t Quota::bytes_under_way() const {
   const raft::Log& log = core_.raft.log();
   // While a snapshot is being installed, the log begins beyond the applied index.
   const raft::Index first = std::max(core_.state.applied_index() + 1, log.first_index());
   return std::max(log.payload_bytes(first, log.last_index()), proposals_.bytes()) +
-         proposals_.copies_in_flight();
+         proposals_.copies_under_way();
 }
 
 bool Quota::has_room_for(std::uint64_t added_bytes) const {
@@ -23,14 +23,14 @@ bool Quota::has_room_for(std::uint64_t added_bytes) const {
   const std::uint64_t quota = core_.options.quota_bytes;
   // Usually there is room even for everything in memory, and the exact sum is not needed.
   const std::uint64_t most =
-      core_.raft.log().payload_bytes() + proposals_.bytes() + proposals_.copies_in_flight();
-  return wanted + most < quota || wanted + bytes_in_flight() < quota;
+      core_.raft.log().payload_bytes() + proposals_.bytes() + proposals_.copies_under_way();
+  return wanted + most < quota || wanted + bytes_under_way() < quota;
 }
 
 bool Quota::has_spare_room() const {
   constexpr std::uint64_t kSpareOfQuota = 10;
   const std::uint64_t quota = core_.options.quota_bytes;
-  return size_in_use() + bytes_in_flight() < quota - quota / kSpareOfQuota;
+  return size_in_use() + bytes_under_way() < quota - quota / kSpareOfQuota;
 }
 
 void Quota::refuse(RequestId id, Instant now) {

@@ -23,8 +23,8 @@ class Quota {
     return checkpoints_.size_in_use_bytes() + core_.state.store().uncommitted_bytes();
   }
 
-  // Refuses a request that exceeds the quota. If the store is nearly full for smaller requests too,
-  // this member first raises the alarm, so that the refused client can see the alarm.
+  // Refuses a request that finds no room. If little room is left for smaller requests, too, this
+  // member raises the alarm first, so that the refused client finds the alarm in the list.
   void refuse(RequestId id, Instant now);
   // Raises the alarm if writes that came through other members, whose quota may be larger, have
   // filled the store. Clears it once there is room again. It also clears the alarm of a member that
@@ -40,13 +40,13 @@ class Quota {
   }
 
  private:
-  std::uint64_t bytes_in_flight() const;
+  std::uint64_t bytes_under_way() const;
   bool propose_alarm(std::uint64_t member, bool raise, Instant now);
 
   Core& core_;
   Proposals& proposals_;
   const Checkpoints& checkpoints_;
-  std::uint64_t alarm_sequence_ = 0;  // of the entry in flight; 0: none
+  std::uint64_t alarm_sequence_ = 0;  // of the entry under way; 0: none
   Instant alarm_proposed_{};
 };
 

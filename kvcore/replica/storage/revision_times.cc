@@ -9,7 +9,7 @@ namespace conclave::replica {
 namespace {
 
 constexpr std::int64_t kSpacingMs = 10'000;
-constexpr std::int64_t kPartsOfAge = 10;  // a sample may be off by a tenth of its age
+constexpr std::int64_t kPartsOfAge = 10;  // a moment may be off by this part of its age
 
 // times = version *( time revision )   ; 1, and 8 bytes each, little-endian
 constexpr std::uint8_t kTimesVersion = 1;

@@ -13,9 +13,9 @@ namespace conclave::replica {
 // Knows which revision was the newest at a given cluster time. It is replicated state, so that a
 // new leader knows the age of the history, also after a restart.
 //
-// Caveat: it keeps only samples, at least ten seconds apart and sparser in the distant past, so a
-// year takes a few hundred samples. The returned revision is never younger than requested, and at
-// most about a tenth older.
+// Caveat: it keeps only some moments, at least ten seconds apart and fewer for the distant past, so
+// that a year takes some hundred of them. The revision that it returns is never younger than asked
+// for, and up to about a tenth older.
 class RevisionTimes {
  public:
   // Called after each entry with its timestamp and the newest revision. Neither ever falls.

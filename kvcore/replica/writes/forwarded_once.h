@@ -10,8 +10,8 @@ namespace conclave::replica {
 // Remembers which requests of other members a leader has seen in its term, so that it appends none
 // twice: the network doubles messages, and members send a request again if it may be lost.
 //
-// Requests may arrive out of order. This class remembers every request that its sender may still
-// resend, and the last kWindow others. Older requests count as seen.
+// Requests may come out of order. It remembers those that the sender may still send again, and the
+// last kWindow others; older ones count as seen.
 class ForwardedOnce {
  public:
   // To be called when a new term begins. No request that was forwarded to an earlier leader is

@@ -25,8 +25,8 @@ class PendingCalls {
     google::protobuf::Message* response = nullptr;
     Instant deadline{};
     raft::Term term = 0;   // the term of the leader that was to append it
-    std::string proposal;  // kept for a retry if the entry is lost; empty means no retry
-    std::optional<int> rounds_left{};  // set once the caller has gone; see take_lost()
+    std::string proposal;  // kept to be proposed again if it is surely lost; empty: never
+    std::optional<int> rounds_left{};  // see take_lost(); only of a call whose caller has gone
     std::size_t work = 0;              // WriteCosts::Cost::work
   };
 

@@ -37,7 +37,7 @@ std::optional<api::AnyCall> call_of(const Proposal& proposal) {
       return api::LeaseRevokeCall{{&proposal.lease_revoke()}};
     case Proposal::kAlarmChange:
       return api::AlarmCall{{&proposal.alarm_change().request()}};
-    // All changes of members need the same permission.
+    // All changes of members need the same right.
     case Proposal::kMemberChange:
       return api::MemberUpdateCall{{&etcdserverpb::MemberUpdateRequest::default_instance()}};
     case Proposal::kAuthEnable:

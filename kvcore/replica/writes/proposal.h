@@ -21,16 +21,16 @@ bool parse_proposal(const std::string& payload, Proposal& proposal);
 Error unreadable_entry(std::uint64_t index);
 
 // Returns the client's call that the proposal carries out, without response and credentials. The
-// state machine checks the permissions for that call; if there is none, it checks no permissions.
+// state machine checks the rights for that call; if there is none, it checks no rights.
 std::optional<api::AnyCall> call_of(const Proposal& proposal);
-// Whether the proposal changes users, roles or authentication, or announces a token.
+// Whether it changes users, roles or authentication, or announces a token.
 bool concerns_accounts(const Proposal& proposal);
-// Returns the auth token that the login entry with this index creates.
+// The token that the entry with this index makes known.
 std::string token_of(const Login& login, std::uint64_t index);
 
-// Whether the proposal is a client's request to change keys or leases, or to compact.
+// Whether it is one of the requests with which clients change keys and leases, or compact.
 bool is_client_write(const Proposal& proposal);
-// Whether the proposal may make the store larger.
+// Whether it may make the store larger.
 bool adds_data(const Proposal& proposal);
 
 }  // namespace conclave::replica

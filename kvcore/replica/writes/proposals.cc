@@ -14,14 +14,14 @@ using api::Refusal;
 // The size of a transaction that takes or releases a lock, with room to spare.
 constexpr std::size_t kTurnBytesMax = 2 << 10;
 
-// If the transaction's first operation is a delete, returns its key. Otherwise returns null.
+// The key that the transaction deletes first, if it begins with that.
 const std::string* released_by(const etcdserverpb::TxnRequest& txn) {
   if (txn.success().empty() || !txn.success(0).has_request_delete_range()) return nullptr;
   return &txn.success(0).request_delete_range().key();
 }
 
-// The leader refuses some writes based on its own alarms and accounts. If a follower acknowledged a
-// change of these first, the leader might check the client's next write against the old state.
+// The leader refuses some writes by its own alarms and accounts. If a follower could answer a
+// change of those first, the client's next write might be judged by the state before the change.
 bool changes_admission(const Proposal& proposal) {
   return proposal.has_alarm_change() || (concerns_accounts(proposal) && !proposal.has_login());
 }
@@ -209,10 +209,10 @@ void Proposals::send_parked(Instant now) {
 // with a broken link, and without this nobody would notice until there is a new leader. The leader
 // appends no write of its term twice.
 void Proposals::send_again(Instant now) {
-  constexpr Duration kPauseMin = std::chrono::seconds(1);
+  constexpr Duration kPatience = std::chrono::seconds(1);
   constexpr std::uint64_t kBytesAtOnce = 1 << 20;
   if (now < send_again_at_) return;
-  send_again_at_ = now + std::max<Duration>(kPauseMin, core_.options.election_timeout());
+  send_again_at_ = now + std::max<Duration>(kPatience, core_.options.election_timeout());
   const std::uint64_t before = std::exchange(sent_before_, next_sequence_);
   if (core_.leads() || !core_.may_send()) return;
   // A member that applies nothing cannot tell whether an entry is lost.
@@ -253,7 +253,7 @@ void Proposals::receive(raft::NodeId from, Forward forward, Instant now) {
   if (is_client_write(proposal)) {
     if (auto fits = check_growth(); !fits) return refuse(fits.error());
   }
-  // Check the cost again, since the follower could not know the values in other members' entries.
+  // The follower cannot know the values that entries of other members are about to put.
   const WriteCosts::Cost cost = costs_.of(proposal);
   if (auto fits = costs_.check(cost); !fits) return refuse(fits.error());
   std::string payload;

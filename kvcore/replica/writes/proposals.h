@@ -42,7 +42,7 @@ class Proposals {
   // Whether a follower must take no entries until its store has caught up.
   bool must_wait_for_store() const;
 
-  // Call this when this member becomes the leader.
+  // This member leads from now on.
   void begin_to_lead();
   // Sends the writes that waited for a leader.
   void send_parked(Instant now);
@@ -52,7 +52,7 @@ class Proposals {
   void send_delayed(Instant now) {
     if (!delayed_.empty() || !delayed_long_.empty()) send_admitted(now);
   }
-  // Appends the write that is waiting for a second write (group_commit.h), once its wait is over.
+  // Appends the write that has waited in vain for a second one (group_commit.h), once it is due.
   void send_lone(Instant now);
   std::optional<Instant> next_deadline() const { return lone_ ? lone_->due : std::nullopt; }
   // Resends forwarded writes that the leader should have appended by now.
@@ -78,8 +78,8 @@ class Proposals {
   std::uint64_t bytes() const {
     return pending_.bytes() + parked_.bytes() + delayed_.bytes() + delayed_long_.bytes();
   }
-  // The bytes that the entries in flight will add to the store beyond their own size.
-  std::uint64_t copies_in_flight() const { return costs_.copies_in_flight(); }
+  // What the entries under way will add to the store beyond their own size.
+  std::uint64_t copies_under_way() const { return costs_.copies_under_way(); }
   // How many writes have reached their deadline since the start.
   std::uint64_t timed_out() const { return timed_out_; }
 
@@ -100,11 +100,11 @@ class Proposals {
     Instant deadline{};
   };
 
-  // An entry that is held back for group commit. To its caller it looks like an uncommitted entry.
+  // An entry that waits for a second one. To its caller it is like one that is not committed yet.
   struct Lone {
     std::string payload;
     raft::Term term = 0;
-    std::optional<Instant> due;  // nullopt if it waits only for a leadership transfer to end
+    std::optional<Instant> due;  // none: it waits only for the end of a transfer of leadership
   };
 
   api::Reply<void> send(Write write, Instant now);
@@ -125,13 +125,13 @@ class Proposals {
   std::optional<Lone> lone_;
   std::uint64_t next_sequence_ = 1;
   PendingCalls pending_;
-  PendingCalls parked_;  // writes that wait for a leader, keyed by next_parked_
-  // Writes that wait until less work is in flight. They are keyed like parked_.
+  PendingCalls parked_;  // wait for a leader, under numbers of their own
+  // Wait for less work in flight, numbered like parked_.
   PendingCalls delayed_;
   PendingCalls delayed_long_;
   std::uint64_t next_parked_ = 0;
-  ForwardedOnce forwarded_once_;  // for the term led_term_
-  raft::Term led_term_ = 0;       // the last term in which this member led
+  ForwardedOnce forwarded_once_;  // in led_term_
+  raft::Term led_term_ = 0;       // the last one that this member led in
   std::uint64_t timed_out_ = 0;
   Instant send_again_at_{};
   std::uint64_t sent_before_ = 0;  // next_sequence_ at the last send_again()

@@ -104,7 +104,7 @@ bool StateMachine::prepare(const Proposal& proposal, mvcc::WalkBudget& budget) {
                 copies ? store_->value_bytes({proposal.put().key(), {}}) : 0);
     return true;
   }
-  // Permissions and alarms are checked once, against the state before the entry.
+  // Rights and alarms are checked once, against the state before the entry.
   EntryWalk& walk = walk_ ? *walk_
                           : walk_.emplace(*store_, proposal, check(proposal),
                                           std::max(cluster_time_ms_, proposal.cluster_time_ms()));
@@ -121,7 +121,7 @@ Result<StateMachine::Outcome> StateMachine::apply(const raft::Entry& entry,
                            entry.index, proposal.version())};
   }
   membership_.raise_level(proposal.level());
-  membership_.set_dating(Dating::done);  // only the first entry may bump the revision
+  membership_.set_dating(Dating::done);  // by this entry, or never
   // The cluster time never runs backwards along the log.
   cluster_time_ms_ = std::max(cluster_time_ms_, proposal.cluster_time_ms());
   Result<Outcome> outcome = apply_request(proposal, response);

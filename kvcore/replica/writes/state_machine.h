@@ -54,8 +54,8 @@ class StateMachine {
   Result<void> load();
 
   // Does as much of the next entry as the budget allows, and returns true once apply() has little
-  // left to do. Until apply(), readers see the state before the entry, except for the leases' lists
-  // of keys. Pass the same `proposal` object in every call until then.
+  // left to do. Until apply(), the state is the one before the entry for all who read it; only the
+  // lists of the leases' keys change earlier. Pass the same object until then.
   bool prepare(const Proposal& proposal, mvcc::WalkBudget& budget);
   // Whether prepare() has begun an entry that is not applied yet. No batch can be taken meanwhile.
   bool is_amid_entry() const { return walk_.has_value(); }
@@ -79,8 +79,8 @@ class StateMachine {
   // Initializes an empty state for a new cluster, at the position before its first entry.
   void begin(const Membership& membership, raft::Index index, raft::Term term);
 
-  // Makes `self` the only member, when the others are lost for good. They may have issued higher
-  // revisions, so the revision is raised above all of those; see Store::skip_revisions().
+  // Makes `self` the only member, when the others are lost for good. They may have had revisions
+  // that this member has not, so the next one is above all of them: Store::skip_revisions().
   void keep_only(const Member& self, std::int64_t revision_bump, std::uint64_t lineage);
 
   raft::Index applied_index() const { return applied_index_; }
@@ -106,10 +106,10 @@ class StateMachine {
 
   // Becomes the state of a snapshot that was just loaded.
   void take_over(StateMachine&& other);
-  // Returns the state without the records. The caller reads the records from the storage, once the
-  // storage has committed the present state.
+  // Returns everything but the records. Those are read from the storage once it has committed the
+  // present state.
   SnapshotState snapshot_state(std::uint64_t cluster_id) const;
-  // Converts a snapshot's head to the writes that a store needs besides records and leases.
+  // Turns the head of a snapshot into what a store keeps beside records and leases.
   static std::vector<mvcc::Write> position_of(const SnapshotHead& head);
 
   // Returns all changes since the last batch, together with the applied index and term, the cluster

@@ -161,7 +161,7 @@ api::Reply<void> WriteCosts::check(const Cost& cost) const {
 // As with other writes, the write that crosses the limit is still accepted.
 api::Reply<void> WriteCosts::check_memory(const Cost& cost) const {
   if (cost.copied_bytes == 0) return {};
-  const std::uint64_t ahead = copies_in_flight() + core_.state.store().uncommitted_growth_bytes();
+  const std::uint64_t ahead = copies_under_way() + core_.state.store().uncommitted_growth_bytes();
   if (ahead < core_.options.max_uncommitted_bytes) return {};
   return api::Refusal::too_many_requests;
 }
@@ -175,7 +175,7 @@ void WriteCosts::appended(const Cost& cost) {
   copies_.push_back({index, (copies_.empty() ? 0 : copies_.back().bytes) + cost.copied_bytes});
 }
 
-std::uint64_t WriteCosts::copies_in_flight() const {
+std::uint64_t WriteCosts::copies_under_way() const {
   const raft::Index applied = core_.state.applied_index();
   if (copies_.empty() || copies_.back().index <= applied || !core_.leads()) return 0;
   const auto first = std::ranges::upper_bound(copies_, applied, {}, &Sized::index);

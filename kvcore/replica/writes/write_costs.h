@@ -42,7 +42,7 @@ class WriteCosts {
   // Records the cost of the entry that was just appended to the log.
   void appended(const Cost& cost);
   // Returns the bytes that this leader's appended but unapplied entries will copy.
-  std::uint64_t copies_in_flight() const;
+  std::uint64_t copies_under_way() const;
 
  private:
   struct Sized {

@@ -25,10 +25,10 @@ class OutgoingSnapshot {
   OutgoingSnapshot(const OutgoingSnapshot&) = delete;
   OutgoingSnapshot& operator=(const OutgoingSnapshot&) = delete;
 
-  // Thread-safe.
+  // Any thread.
   void cancel();
-  // Cancels the transfer if the peer has accepted nothing since the last call. Call this at regular
-  // intervals, always on the same thread.
+  // Cancels it if the peer has taken nothing since the last call. Called at regular intervals, on
+  // one thread.
   void cancel_if_stuck();
   bool has_ended() const { return has_ended_.load(); }
 

@@ -79,13 +79,13 @@ void SnapshotOffers::end_all(MemberId to, const Error& error) {
 }
 
 void SnapshotOffers::stop() {
-  std::map<std::uint64_t, std::shared_ptr<Offer>> in_flight;
+  std::map<std::uint64_t, std::shared_ptr<Offer>> under_way;
   {
     const std::lock_guard lock(mutex_);
     is_stopped_ = true;
-    in_flight.swap(offers_);
+    under_way.swap(offers_);
   }
-  for (auto& [number, offer] : in_flight) {
+  for (auto& [number, offer] : under_way) {
     offer->done(Error{Errc::cancelled, "the links were stopped"});
     disk_.run_soon([ended = std::move(offer)] {});
   }

@@ -187,7 +187,8 @@ std::optional<Signal> Preemption::consider(Instant now, const Snapshot& snapshot
   const bool changing = own->entry->settings.rank_changes || leader->entry->settings.rank_changes;
   const std::int64_t round = (was_stable_ ? 0 : snapshot.ready->round) + (changing ? 1 : 0);
   if (round > kRoundsMax) return std::nullopt;
-  const Instant due = higher_since_.value() + std::max(penalty_, changing ? timeout_ : Duration(0));
+  const Instant due =
+      higher_since_.value() + std::max(penalty_, changing ? patience_ : Duration(0));
   if (now >= due) return Signal{.round = round};
   ask_at_ = due;
   return std::nullopt;

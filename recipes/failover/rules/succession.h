@@ -77,7 +77,7 @@ class Preemption {
   static constexpr Duration kStablePeriod = std::chrono::minutes(10);
 
   // A priority that can change must exceed the leader's for `timeout` before we ask to take over.
-  explicit Preemption(Duration timeout) : timeout_(timeout) {}
+  explicit Preemption(Duration timeout) : patience_(timeout) {}
 
   // Returns the request to send now, if any. `key` is this candidate's key in the queue.
   std::optional<Signal> consider(Instant now, const Snapshot& snapshot, const std::string& key);
@@ -91,7 +91,7 @@ class Preemption {
   void on_term_lost(Instant now);
 
  private:
-  Duration timeout_;
+  Duration patience_;
   Backoff penalties_{std::chrono::seconds(2), kStablePeriod};
   Duration penalty_{};
   bool barred_ = false;

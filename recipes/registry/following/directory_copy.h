@@ -16,7 +16,7 @@
 
 namespace conclave::registry {
 
-// A directory's on-disk cache, which lets it start while the cluster is unreachable.
+// The copy that a directory keeps on disk, so that it can start while the store is away.
 struct DirectoryCopy {
   std::string prefix{};  // of the keys that it follows
   std::uint64_t cluster_id = 0;
@@ -31,29 +31,29 @@ struct DirectoryCopy {
 //   prefix cluster_id revision written_ms count
 //   { key value create_revision mod_revision version lease }
 //
-// The file ends with a 4-byte CRC-32C of all preceding bytes. All numbers are little-endian.
+// and at the end the CRC-32C of all before it, in 4 bytes. Everything is little-endian.
 std::string encode(const DirectoryCopy& copy);
-// Returns nullopt if the text is damaged or has another format.
+// nullopt: the text is damaged, or of another form.
 std::optional<DirectoryCopy> decode_copy(std::string_view text);
 
 // The file for DirectoryOptions::copy. Each namespace has its own, so that a client never starts
 // with another one's instances.
 std::filesystem::path copy_path(const std::filesystem::path& given, std::string_view key_namespace);
 
-// Reads the cache file, and applies the journal that a CopyWriter has written beside it. Errors:
-// io, with the path; not_found if there is no such file; corrupt if the file is damaged; refused if
-// the file is not a cache file.
+// Reads the file, with the changes that a CopyWriter has journalled beside it.
+// Errors: io, with the path; not_found: there is no such file; corrupt: it is damaged; refused: it
+// is something else.
 Result<DirectoryCopy> read_copy(const std::filesystem::path& path);
-// Replaces the whole file, following a symbolic link. On an error (io, with the path), the old file
-// is kept.
+// Replaces the file as a whole, or the one that a symbolic link leads to. Errors: io, with the
+// path; the old file stays then.
 Result<void> write_copy(const std::filesystem::path& path, const DirectoryCopy& copy);
 
-// Keeps the cache file up to date. Each write is about as large as the change.
+// Keeps a copy on disk, and writes about as much as has changed.
 //
-// Changes to a large file are appended to the journal `.NAME.changes`. Each record is an encoded
-// DirectoryCopy with only the changed keys; a deleted key has the mod_revision -1. The record's
-// `prefix` holds the file's checksum, so a journal is never applied to another file. Replay stops
-// at the first damaged record.
+// The changes of a large copy are appended to a journal, `.NAME.changes` beside the file. Each
+// record is a string with a copy that has only the changed keys; a deleted key has the mod_revision
+// -1. Its prefix is the file's checksum, so a journal counts only for the file that it continues. A
+// damaged record ends the journal.
 //
 // Not thread-safe.
 class CopyWriter {
@@ -73,11 +73,11 @@ class CopyWriter {
   std::size_t journal_bytes_ = 0;
 };
 
-// Limits how often the cache file is written. The class is pure.
+// How soon a directory's copy may be written again. Pure.
 //
-// If the file lags, a process that restarts during an outage serves an old or empty list. So a
-// short burst of changes is written promptly. But each write scans the whole directory, so a
-// directory that changes constantly is written only every kSteady.
+// A copy that lags gives a restarted process an old list, or an empty one, for as long as the store
+// is away. So a few changes in a row are written promptly. Each write goes through the whole
+// directory, so one that never stops changing is written only every kSteady.
 class CopyPace {
  public:
   static constexpr Duration kPrompt = std::chrono::milliseconds(200);

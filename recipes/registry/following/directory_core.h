@@ -17,8 +17,8 @@ namespace conclave::registry {
 
 // Runs a DirectoryMachine, and lets any thread read its newest view.
 //
-// Call start(), stop() and copy() only on the executor's thread. The other methods are thread-safe,
-// but next() must not be called on the executor's thread.
+// Threads: the first group of methods from the executor's tasks only, the second from any thread
+// (next() from any but the executor's).
 class DirectoryCore final : public machine::Driver<DirectoryCore> {
  public:
   DirectoryCore(Store& store, DirectoryConfig config, std::optional<DirectoryCopy> copy = {},
@@ -41,7 +41,7 @@ class DirectoryCore final : public machine::Driver<DirectoryCore> {
   Result<std::shared_ptr<const DirectoryView>> next(
       const std::shared_ptr<const DirectoryView>& seen, const std::stop_token& stop,
       std::optional<Instant> deadline);
-  // Blocks until the state is live or the store refuses the read. Returns false on a timeout.
+  // Blocks until the state is live, or the store has refused; false: not in time.
   bool wait_until_live(const std::stop_token& stop, Instant deadline);
 
  private:

@@ -23,18 +23,18 @@ struct DirectoryConfig {
   bool is_for_gateway = false;  // see DirectoryOptions
 };
 
-// Returns the key prefix that a directory of `service` watches.
+// The keys that a directory of `service` follows.
 inline std::string followed_prefix(const std::string& service) {
   return service.empty() ? registry_prefix() : service_prefix(service);
 }
 
-// The action that hands a new view to the directory's readers.
+// A new view for everybody.
 struct Published {
   std::shared_ptr<const DirectoryView> view;
 };
 
-// A directory's state machine. It watches the services' keys and publishes views of them. The first
-// change after a quiet period is published at once, and later ones every publish_interval.
+// The machine of a directory: follows the range of its services and publishes a view of it, at once
+// after a quiet time, and then not more often than every publish_interval.
 class DirectoryMachine final : public machine::FollowingMachine<machine::SendTxn, Published> {
  public:
   // The machine serves `copy` until the store responds. If `recent` is set, instances that are in
@@ -43,15 +43,15 @@ class DirectoryMachine final : public machine::FollowingMachine<machine::SendTxn
                    bool recent = false);
 
   void start(Instant now) override;
-  // Call this before each response and watch notice, with the id of the cluster that sent it, or 0
-  // if the id is unknown.
+  // To be called before each answer and notice, with the id of the cluster that gave it; 0: not
+  // known.
   void on_cluster(Instant now, std::uint64_t cluster_id);
-  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response);
+  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
   Instant timer() const;
 
-  // Returns false while the only data is from the cache file.
+  // False: all that is known is from the copy.
   bool live() const { return live_; }
-  // Returns the time of the store's last response, or Instant::min() if there was none.
+  // When the store last answered; Instant::min(): never.
   Instant heard_at() const { return heard_at_; }
   std::uint64_t reloads() const { return reloads_; }  // see DirectoryStatus
   const std::optional<Error>& problem() const { return follower_.problem(); }

@@ -33,39 +33,39 @@ struct KeepRule {
 
 // Holds the keys of a directory's range at one revision, and builds the views from them.
 //
-// An instance is "missing" if its key vanished while it was getting requests, without a drain. It
-// stays missing for KeepRule::keep_for, or until an instance with its id or address registers. The
-// views keep listing a service's missing instances if there are at least KeepRule::min of them, and
-// they make up KeepRule::percent of the instances that got requests before the first loss. A kept
-// instance then stays listed while it is missing, even if others return. An instance that the views
-// have omitted for over 10 s counts toward these thresholds, but is not listed again. With
-// KeepRule::needs_empty_list, missing instances are kept only while no other gets requests.
+// An instance is missing if it got requests until its key vanished: neither it nor an operator had
+// said before that it would leave. It counts as missing for KeepRule::keep_for, or until an
+// instance with its id or its address is announced. The missing ones of a service are kept in the
+// views if at least KeepRule::min are missing, and KeepRule::percent of those that got requests
+// before the first of them vanished. From then on each is kept for as long as it is missing, even
+// if others come back. One that the views have left out for over 10 s counts, but stays out. With
+// KeepRule::needs_empty_list, they are kept only while no other instance gets requests.
 //
-// A rollout can shrink a service below KeepRule::min instances. So if a service once had that many,
-// and its last instances vanish, they are kept too, until another instance gets requests. This does
-// not apply to a service that runs one primary at a time, which never had that many.
+// A rollout can leave a service with fewer than KeepRule::min instances. So if the last instances
+// of a service that was that large vanish, the missing ones are kept too, but only until another
+// instance gets requests. A service that has one primary at a time is never that large.
 //
-// A key may expire after an instance with another id has registered at the same address. The old id
-// still counts as missing, because both may be live workers that share a port. But if an override
-// disables an instance at that address, the old id is dropped, or requests would outlast the drain.
+// A key may expire after a successor with another id has come to its address. The old id is then
+// missing too, because both may be living workers that share a port. But nothing is missing at the
+// address of an instance that an override takes out, or requests would go on throughout a drain.
 //
-// Addresses get reused, and requests must not reach the wrong service. So an instance does not
-// count as missing if another service has registered at its address since the instance's last
-// write. But one process may serve two services, so this rule ignores an instance of the other
-// service that has been there for a minute, or that is merely returning after being missing.
+// Addresses are used again, and requests must not reach another service. So an instance is not
+// missing either if one of another service has come to its address since its last write. But one
+// process may serve two services. Such a neighbour takes nothing away if it has been there for a
+// minute, or if it only returns after it was missing itself.
 //
-// A restore may bring back the key of an instance that has left. If the directory saw the instance
-// leave, it ignores the key for KeepRule::keep_for, during which the lease expires. If it cannot
-// tell, it lists the instance, but not as missing if the key vanishes within ten minutes.
+// A backup may bring back an instance that has left since. If the directory has seen it leave, it
+// ignores the key for KeepRule::keep_for, in which the key's lease ends. If it cannot tell, it
+// shows the instance, but does not keep it as missing if it vanishes within ten minutes.
 class DirectoryState {
  public:
   // The views have only the instances that `selector` matches.
   explicit DirectoryState(KeepRule rule, InstanceSelector selector = {})
       : rule_(rule), selector_(std::move(selector)) {}
 
-  // Replaces all known keys with `kvs`, read at `revision`. During keep_missing_until(), an
-  // instance also counts as missing if its key has reverted to an older value that gets no
-  // requests, as after restoring a backup that was made while the instance was starting.
+  // All keys at `revision`, which replace those that were known. During keep_missing_until(), an
+  // instance also goes missing if its key is back at an older value by which it gets no requests,
+  // as in a backup that was made while it was starting.
   void load(Instant now, std::int64_t revision, const std::vector<KeyValue>& kvs);
   void apply(Instant now, std::int64_t revision, const std::vector<Event>& events);
   // Keeps every instance that goes missing before `end`. Live instances may lose their leases after
@@ -86,13 +86,13 @@ class DirectoryState {
 
   std::int64_t revision() const { return revision_; }
   std::vector<KeyValue> sorted_keys() const;
-  // Returns false if `kvs` at `revision` cannot follow from the current state, as after a restore.
+  // Whether the store that has had this state can have these keys at `revision`.
   bool may_precede(std::int64_t revision, const std::vector<KeyValue>& kvs) const;
 
   // Whether the last view() is out of date.
   bool changed() const { return changed_; }
   std::shared_ptr<const DirectoryView> view();
-  // The cost of the last view(): the number of changed services plus the size of the largest.
+  // What the last view() has cost: the changed services, and the instances of the largest one.
   std::size_t view_cost() const { return view_cost_; }
 
  private:
@@ -102,16 +102,16 @@ class DirectoryState {
     std::int64_t revision = 0;
     std::int64_t written = 0;  // the revision of the instance's own key
     Incarnation incarnation{};
-    // Until this time, the instance may be dead, because its key may come from a restored backup.
+    // Until then, perhaps only a backup says that it gets requests.
     Instant doubted_until = Instant::min();
 
     bool gets_requests() const { return announced && registry::gets_requests(*announced, decided); }
-    // Returns true if the instance is registered, but an override blocks its requests.
+    // Whether an override keeps requests from the announced instance, however healthy it is.
     bool is_taken_out() const;
     bool is_overridden_out() const;  // the same, even if no instance is announced
   };
-  // The instances of one service, by id. No update iterates over `entries`, so that the work
-  // depends only on the size of the change.
+  // All by instance id. The work for a change depends on what changed, so nothing iterates over
+  // `entries`.
   struct Service {
     std::unordered_map<std::string, Entry> entries;
     MissingInstances missing;
@@ -125,19 +125,19 @@ class DirectoryState {
     InstancePointer known(const std::string& id) const;  // nullptr: the views do not show it
   };
 
-  // Records that an instance of `service` has registered at an address.
+  // An instance of `service` has come to an address.
   struct Arrival {
     std::string service;
     std::int64_t revision = 0;
     Instant at;
   };
-  // The number of instances at one address, and the latest registrations there.
+  // How many instances have an address, and which came to it last.
   struct Address {
     std::int64_t instances = 0;
     Arrival last;
     Arrival last_of_other_service;  // other than that of `last`
   };
-  // What load() knows about the age of a key's value.
+  // What load() knows about a value.
   struct Origin {
     bool is_rolled_back = false;  // the key had a newer value before
     bool is_of_past = false;      // the directory has seen a later revision without this value
@@ -145,14 +145,14 @@ class DirectoryState {
 
   void put(Instant now, const KeyValue& kv, Origin origin);
   void erase(Instant now, const std::string& key);
-  // Calls `change` to edit the entry, and then updates the counts and indexes.
+  // Lets `change` edit the entry, and updates what depends on it.
   template <class Change>
   void update(Instant now, const EntryName& name, Origin origin, Change change);
   bool may_be_alive(Instant now, const Entry& vanished) const;
   // Called for each write of an instance's key, and of an override that takes the instance out.
   void take_address(Instant now, const Entry& entry, bool is_new);
   void leave_address(const Instance& instance);
-  // Returns the service and id of each missing instance at `address`.
+  // Their services and ids.
   std::vector<std::pair<std::string, std::string>> missing_at(const std::string& address) const;
   void drop_missing(const std::string& name, const std::string& id);
   void forget_missing(Service& service, const std::string& id);

@@ -22,8 +22,8 @@
 
 namespace conclave::session {
 
-// Returns the error to report for a wait that has ended with `error`. If the wait was too short for
-// a round trip, `unavailable` becomes `timed_out`, because the store is not at fault.
+// The error for the user of a wait that has ended with `error`. A wait that was too short for a
+// round trip has timed out, and does not blame the store.
 Error error_of_wait(Error error, Duration waited);
 
 // A lock or a leadership: a user waits for it, holds it and releases it, and it ends with its
@@ -43,8 +43,8 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   // first.
   static constexpr Duration kRemovalGrace = std::chrono::milliseconds(500);
 
-  // Each claim gets a unique nonce for its key names. With `reuses_keys`, it may reuse the nonce of
-  // an earlier claim of the session, if that claim created and deleted its keys without retries.
+  // Each claim gets a nonce that no other has had. With `reuses_keys` it may be that of an earlier
+  // claim of the session, whose keys were each created and deleted at the first attempt.
   Claim(std::shared_ptr<SessionCore> session, MakeMachine make_machine, bool reuses_keys = false);
 
   // Makes start() use a nonce that the caller has borrowed from the session.
@@ -82,12 +82,12 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   std::optional<Error> why_lost() const;
   // See Holding::heartbeat(). `on_overdue` may be empty, and must be the same in each call.
   void expect_heartbeat(Duration within, std::function<void()> on_overdue);
-  // Marks the claim as no longer held, because a task that calls release() is being posted.
+  // A task that calls release() has been posted, or is about to be.
   void announce_release() {
     held_ = false;
     release_announced_ = true;
   }
-  // True once a release has succeeded, and no loss remains to be reported.
+  // A release has been answered, and has left nothing to report.
   bool is_released() const { return is_released_.load(); }
   bool release_announced() const { return release_announced_.load(); }
   std::stop_token lost() const { return lost_.get_token(); }
@@ -98,8 +98,8 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   Guard guard() const { return {key_, fence_}; }
 
   // Mod revisions of key(), with which fence.cc keeps the holder's writes in order. Both only grow.
-  std::atomic<std::int64_t> seen_revision = 0;        // the latest known mod revision
-  std::atomic<std::int64_t> unanswered_revision = 0;  // the latest in an unanswered write
+  std::atomic<std::int64_t> seen_revision = 0;        // the latest that is known
+  std::atomic<std::int64_t> unanswered_revision = 0;  // the latest that an unanswered write needs
   std::atomic<bool> is_downgraded = false;            // the writer has begun to become a reader
 
  private:
@@ -121,7 +121,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   void report(ClaimLost lost);
 
   void remove_key(RemoveKey remove);
-  void settle_last_commit(const std::vector<RemoveKey>& keys, Result<TxnResult>& response);
+  void settle_last_commit(const std::vector<RemoveKey>& keys, Result<TxnResult>& answer);
   void on_removed(bool own_key, Removed removed);
   bool is_overdue() const { return heartbeat_.is_overdue(executor()); }
   void check_heartbeat();

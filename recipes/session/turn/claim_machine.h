@@ -40,7 +40,7 @@ using KeySet = std::set<std::string>;
 struct RemoveKey {
   std::string key;
   std::int64_t create_revision = 0;  // 0: not known
-  // A request that creates the key may still be in flight, so the session has to watch for the key
+  // A request that creates the key may still be under way, so the session has to watch for the key
   // after it has removed it.
   bool uncertain = false;
   std::vector<Op> with{};  // carried out in the same transaction, if the key is there
@@ -48,24 +48,24 @@ struct RemoveKey {
   // as the claim exists, even after the session has ended. Such a key must not be `uncertain`,
   // because nobody may be left to watch for it: use `prerequisite`.
   bool outlives_session = false;
-  // A key that any delayed request needs in order to create `key`. The removal also deletes this
-  // prerequisite, whether `key` exists or not.
+  // A key without which no delayed request can create `key`. The same transaction deletes it,
+  // whether `key` exists or not.
   std::string prerequisite{};
   std::string queue{};                   // the prefix of the lock's queue, if the key is a lock's
   std::int64_t written_by_revision = 0;  // unless 0, a key that was written later stays
   LeaseId lease = 0;                     // unless 0, a key that is not on this lease stays
 };
 
-// A lock or a permit starts on a fast path, without watches of its own, since those would cost more
-// than a short wait or hold. After waiting or holding for these times, it opens its watches.
+// A lock or a permit begins on a fast path: it opens no watch of its own, which would cost more
+// than a short wait or hold. It leaves the fast path, and opens them, after these times.
 constexpr Duration kFastPathWait = std::chrono::seconds(1);
 constexpr Duration kFastPathHold = std::chrono::milliseconds(25);
 
-// The first attempt gets at least this long. A shorter timeout limits only the wait in the queue.
+// A healthy store may need this long. So a shorter time-out limits only the wait for others.
 constexpr Duration kFirstAttemptTime = std::chrono::seconds(1);
 
-// Subscribes to the events after a revision, from a watch that the session keeps (kept_watches.h).
-// It replaces the previous subscription. Its notices have the watch id kFollowed.
+// Asks for the events after a revision, from a watch that the session keeps (kept_watches.h), in
+// place of the one followed so far. Its notices have the id kFollowed.
 struct Follow {
   Watch watch;
   std::int64_t after = 0;
@@ -75,7 +75,7 @@ struct Follow {
 struct StopFollowing {};
 constexpr WatchId kFollowed{UINT32_MAX};
 
-// The events that a claim's machine reports.
+// The facts that a claim's machine reports.
 
 // Another contender is ahead of this one.
 struct Waiting {
@@ -101,8 +101,8 @@ using ClaimAction = std::variant<SendTxn, StartWatch, StopWatch, Follow, StopFol
 // as a lock or a permit. machine/driver.h explains machines. After each input the driver executes
 // take_actions() and arms a timer for timer().
 //
-// This class keeps the phase, the one request that may be in flight, and the retry time and the
-// deadline. A subclass decides which requests to send, and handles their responses.
+// This class keeps the phase, the one request that may be under way, and the times of the retry
+// and the deadline. A subclass decides what to ask, and what follows from the answer.
 class ClaimMachine {
  public:
   enum class Phase : std::uint8_t {
@@ -119,13 +119,13 @@ class ClaimMachine {
   virtual ~ClaimMachine() = default;
 
   virtual void start(Moment moment) = 0;
-  void on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& response);
+  void on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& answer);
   virtual void on_watch(Moment moment, WatchId watch, const WatchNotice& notice) = 0;
   virtual void on_timer(Moment moment) = 0;
   virtual void on_session_lost(const Error& reason) = 0;
   // Ends a wait; does nothing in any other phase.
   void cancel();
-  // Releases the claim if it is held; does nothing in any other phase.
+  // Gives back what is held; does nothing in any other phase.
   virtual void release() = 0;
 
   std::vector<ClaimAction> take_actions() { return std::exchange(actions_, {}); }
@@ -138,17 +138,17 @@ class ClaimMachine {
   virtual void list_keys(KeySet& keys) const { keys.insert(key()); }  // as in SessionMember
   // Whether a granted claim stays held after its session ends.
   virtual bool outlives_session() const { return false; }
-  // True if the claim has ended, no delayed request can create its keys, and nobody touched them.
+  // Whether it has ended, no request of it can still create a key, and nobody else has touched one.
   virtual bool ended_cleanly() const { return false; }
 
  protected:
   // `name` is for messages, and `deadline` is that of the wait.
   ClaimMachine(std::string name, Instant deadline) : name_(std::move(name)), deadline_(deadline) {}
 
-  // on_answer() gets the response to the latest request while the machine waits or holds. If the
-  // wait was abandoned, settle_abandoned() gets it instead, with the phase already `ended`.
-  virtual void on_answer(Moment moment, const Result<TxnResult>& response) = 0;
-  virtual void settle_abandoned(const Result<TxnResult>& response) = 0;
+  // These get the answer to the latest request: the first while the machine waits or holds, and the
+  // second if the wait was abandoned. The phase is then `ended`.
+  virtual void on_answer(Moment moment, const Result<TxnResult>& answer) = 0;
+  virtual void settle_abandoned(const Result<TxnResult>& answer) = 0;
   // Ends the wait, and removes the keys that it may have created.
   virtual void leave(Error error) = 0;
 

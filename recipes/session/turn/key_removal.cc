@@ -39,33 +39,33 @@ void KeyRemoval::remove(Instant now) {
   retry_at_ = Instant::max();
   ++request_;
   SendTxn send{request_, removal_of(what_), now + kRequestTimeout};
-  // Do not merge a removal if the key may be gone: its compare would fail all merged requests.
+  // Otherwise the key may well be gone, and the compare would fail for all merged requests.
   if (request_ == 1 && !what_.uncertain) send.queue = what_.queue;
   actions_.emplace_back(std::move(send));
 }
 
-void KeyRemoval::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response) {
+void KeyRemoval::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
   if (request != request_ || done_) return;
-  if (!response) {
-    // A user who may not delete the key was probably not allowed to create it either.
+  if (!answer) {
+    // Whoever may not delete the key has probably not been allowed to create it.
     const bool is_only_suspected = what_.uncertain && what_.create_revision == 0;
-    if (is_only_suspected && response.error().code == Errc::permission_denied) {
+    if (is_only_suspected && answer.error().code == Errc::permission_denied) {
       expect_refusal();
       return finish();
     }
-    if (machine::may_have_been_applied(response.error())) maybe_removed_ = true;
-    retry_at_ = now + refusal_.pause(now, response.error(), backoff_.next());
+    if (machine::may_have_been_applied(answer.error())) maybe_removed_ = true;
+    retry_at_ = now + refusal_.pause(now, answer.error(), backoff_.next());
     return;
   }
   backoff_.reset();
   if (!acknowledged_) {
     acknowledged_ = true;
-    actions_.emplace_back(Removed{response->succeeded || maybe_removed_, request_ == 1});
+    actions_.emplace_back(Removed{answer->succeeded || maybe_removed_, request_ == 1});
   }
   if (!what_.uncertain) return finish();
   Watch watch;
   watch.key = what_.key;
-  watch.start_revision = response->revision + 1;
+  watch.start_revision = answer->revision + 1;
   watch.no_delete = true;
   actions_.emplace_back(StartWatch{{}, std::move(watch)});
   is_watching_ = true;

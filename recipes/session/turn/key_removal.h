@@ -22,7 +22,7 @@ namespace conclave::session {
 // attempt whose answer was lost may have.
 struct Removed {
   bool found = false;
-  bool first_attempt = false;  // if true, no earlier delete request can still be in flight
+  bool first_attempt = false;  // so no other request to delete it is under way
 };
 
 using KeyRemovalAction = std::variant<SendTxn, StartWatch, StopWatch, Removed>;
@@ -37,13 +37,13 @@ using KeyRemovalAction = std::variant<SendTxn, StartWatch, StopWatch, Removed>;
 // so it cannot be another client's.
 class KeyRemoval {
  public:
-  // Longer than a member works on a write. Only a frozen member or network applies a write later.
+  // Longer than a member works on a write. Only a frozen member or network delivers one later.
   static constexpr Duration kStrayWatchTime = std::chrono::seconds(10);
 
   explicit KeyRemoval(RemoveKey what) : what_(std::move(what)) {}
 
   void start(Instant now);
-  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response);
+  void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
   void on_watch(Instant now, const WatchNotice& notice);
   void on_timer(Instant now);
 

@@ -23,26 +23,26 @@ extern const ElectionCheck kFailoverCheck;
 TurnConfig lock_config(const std::vector<std::string>& names, const std::string& label,
                        bool shared);
 
-// Creates the claim (a "turn") on the first place of a queue. The session fills in the lease and
-// the nonce of `config`.
+// A turn is the claim on the first place of a queue. `config` needs no lease and no nonce, which
+// come from the session.
 std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfig config);
 
-// Blocks until the claim is granted. `options` are as in Mutex::acquire() and Election::campaign().
+// Blocks until the turn has come. `options` are those of Mutex::acquire() and Election::campaign().
 Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionSource>& source,
                                              TurnConfig config, const AcquireOptions& options);
-// Acquires only if there is no holder and no waiter, and otherwise fails with would_block. Waits at
-// most 5 s for the store's response.
+// Takes the turn if nobody holds or waits; else would_block. Blocks for the store's answer, 5 s at
+// most.
 Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionSource>& source,
                                         TurnConfig config);
 
 // Waits with a completion handler (handler.h). If the deadline has passed, it only tries.
 void async_wait_for_turn(const std::shared_ptr<SessionSource>& source, TurnConfig config,
                          AsyncOptions options, Handler<std::shared_ptr<Claim>> done);
-// The same, but on a fixed session, which is not replaced if it is lost.
+// The same on one given session.
 void async_wait_for_turn(const std::shared_ptr<SessionCore>& session, TurnConfig config,
                          AsyncOptions options, Handler<std::shared_ptr<Claim>> done);
 
-// Wraps `done`, which expects a handle, as a handler for a claim. `make(claim)` builds the handle.
+// Turns the handler for a handle into one for a claim. `make(claim)` returns the handle.
 template <class Handle, class Make>
 Handler<std::shared_ptr<Claim>> with_handle(Handler<Handle> done, Make make) {
   return [done = std::move(done), make = std::move(make)](Result<std::shared_ptr<Claim>> claim) {

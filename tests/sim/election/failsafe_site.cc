@@ -74,7 +74,7 @@ void FailsafeSite::transmit(FailsafeHost& from, election::Datagram datagram) {
   char& kind = datagram.bytes.at(1);
   if (kind == static_cast<char>(Kind::promise)) {
     from.promised_at = world.now();
-    if (++responses_[datagram.bytes] > 1) fail(from.config.value + " grants a replayed request");
+    if (++answers_[datagram.bytes] > 1) fail(from.config.value + " grants a replayed request");
   }
   if (kind == static_cast<char>(Kind::refusal) && world.chance(link_faults.forged, 100)) {
     kind = static_cast<char>(Kind::promise);

@@ -81,7 +81,7 @@ class FailsafeSite : public Simulation {
   void deliver(FailsafeHost& to, const std::string& bytes, Duration delay);
 
   std::map<std::pair<const FailsafeHost*, const FailsafeHost*>, Instant> links_cut_until_;
-  std::map<std::string, int> responses_;  // how often each has been sent
+  std::map<std::string, int> answers_;  // how often each has been sent
   election::Snapshot snapshot_;
   bool has_changed_ = true;
   std::vector<std::unique_ptr<FailsafeProcess>> processes_;

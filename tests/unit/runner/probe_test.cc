@@ -25,9 +25,9 @@ namespace {
 using namespace std::chrono_literals;
 
 // Answers every request with a text.
-class FixedResponse {
+class FixedAnswer {
  public:
-  FixedResponse(std::string text, bool stays_open)
+  FixedAnswer(std::string text, bool stays_open)
       : acceptor_(Acceptor::bind({"http", "127.0.0.1", 0}).value()) {
     const auto answer = [this, text = std::move(text), stays_open](int, int connection) {
       UniqueFd peer(connection);
@@ -56,7 +56,7 @@ std::string fault_at(const std::string& url, Duration timeout = 30s) {
   return fault_of(ProbeTarget::parse(url).value(), timeout);
 }
 std::string verdict_on(const std::string& answer) {
-  return fault_at("http://" + FixedResponse(answer, false).address() + "/health");
+  return fault_at("http://" + FixedAnswer(answer, false).address() + "/health");
 }
 
 TEST(Probe, JudgesByTheStatus) {
@@ -93,7 +93,7 @@ TEST(Probe, EndsAnAnswerWithoutALengthAsNetcatExpects) {
     netcat->start(answer).value();
     EXPECT_EQ(fault_at("http://" + netcat->url().address()), "") << text;
     EXPECT_TRUE(
-        fault_at("http://" + FixedResponse(text, true).address(), 100ms).ends_with("in time"));
+        fault_at("http://" + FixedAnswer(text, true).address(), 100ms).ends_with("in time"));
   }
 }
 
@@ -102,21 +102,21 @@ TEST(Probe, NeedsTheWholeAnswerInTime) {
   const std::string chunked = ok + "Transfer-Encoding: chunked\r\n\r\n2\r\nok\r\n";
   for (const std::string& whole :
        {ok + "Content-Length: 9000\r\n\r\n" + std::string(9000, 'x'), chunked + "0\r\n\r\n"}) {
-    EXPECT_EQ(fault_at("http://" + FixedResponse(whole, true).address()), "");
+    EXPECT_EQ(fault_at("http://" + FixedAnswer(whole, true).address()), "");
   }
   for (const std::string& part : {ok + "Content-Length: 600\r\n\r\nsome", chunked}) {
     EXPECT_EQ(verdict_on(part), "the connection was closed within the answer");
     EXPECT_TRUE(
-        fault_at("http://" + FixedResponse(part, true).address(), 200ms).ends_with("in time"));
+        fault_at("http://" + FixedAnswer(part, true).address(), 200ms).ends_with("in time"));
   }
-  const FixedResponse silent("", true);
+  const FixedAnswer silent("", true);
   for (const std::string scheme : {"http://", "https://", "grpc://"}) {
     EXPECT_TRUE(fault_at(scheme + silent.address(), 100ms).ends_with("in time")) << scheme;
   }
 }
 
 TEST(Probe, EndsOnAStopRequest) {
-  const FixedResponse silent("", true);
+  const FixedAnswer silent("", true);
   const Probe probe = Probe::make(ProbeTarget::parse("http://" + silent.address()).value()).value();
   const std::stop_source stop;
   auto result = std::async([&] { return probe.run(1h, stop.get_token()); });
@@ -126,7 +126,7 @@ TEST(Probe, EndsOnAStopRequest) {
 }
 
 TEST(Probe, ConnectingMayBeEnough) {
-  EXPECT_EQ(fault_at("tcp://" + FixedResponse("", false).address()), "");
+  EXPECT_EQ(fault_at("tcp://" + FixedAnswer("", false).address()), "");
   EXPECT_EQ(fault_at("tcp://127.0.0.1:" + std::to_string(test::free_port())), "Connection refused");
 }
 
@@ -229,7 +229,7 @@ TEST_F(ProbeWithTls, AsksTheHealthServiceOfGrpc) {
   ProbeTarget target = ProbeTarget::parse("grpcs://127.0.0.1:" + std::to_string(secure)).value();
   target.trusted_ca = certificate_;
   EXPECT_EQ(fault_of(target), "");
-  EXPECT_NE(fault_at("grpc://" + FixedResponse("HTTP/1.1 200 OK\r\n\r\n", false).address()), "");
+  EXPECT_NE(fault_at("grpc://" + FixedAnswer("HTTP/1.1 200 OK\r\n\r\n", false).address()), "");
   server->Shutdown();
   queue->Shutdown();
 }

@@ -27,7 +27,7 @@ class MergedTxns : public ::testing::Test {
         const KeyValue& own = std::get<GetResult>(answer->results[1]).kvs.at(0);
         EXPECT_EQ(own.key, queue + "key");
         EXPECT_EQ(own.create_revision, answer->revision);
-        ++responses_;
+        ++answers_;
       });
     }
   }
@@ -42,7 +42,7 @@ class MergedTxns : public ::testing::Test {
   sim::SimExecutor executor_{world_, 0s, 0};
   sim::ModelClient client_{server_, executor_, {}};
   std::shared_ptr<TxnMerger> merger_ = std::make_shared<TxnMerger>(client_);
-  int responses_ = 0;
+  int answers_ = 0;
 };
 
 TEST_F(MergedTxns, EightCallersDoNotWaitForEachOther) {
@@ -54,7 +54,7 @@ TEST_F(MergedTxns, ManyCallersShareRequestsAndEachGetsItsOwnResults) {
   send(8 + 64 + 5);
   advance();
   EXPECT_EQ(server_.traffic.writes, 8 + 2);
-  EXPECT_EQ(responses_, 8 + 64 + 5);
+  EXPECT_EQ(answers_, 8 + 64 + 5);
 }
 
 TEST_F(MergedTxns, ARequestThatCannotMergeDoesNotOvertakePendingRequests) {

@@ -21,7 +21,7 @@ namespace conclave::dns {
 // Receives DNS queries and sends replies over UDP and TCP, on one thread.
 class DnsServer {
  public:
-  // Returns the response to a query, or "" for none. `client` is the IP address as raw bytes.
+  // Returns the reply to a message; empty: there is none. `client`: the bytes of its IP address.
   using Answer =
       std::function<std::string(std::string_view query, bool over_udp, std::string_view client)>;
 
@@ -30,12 +30,12 @@ class DnsServer {
   static Result<DnsServer> listen(const HostPort& at);
 
   std::uint16_t port() const { return port_; }
-  // Returns the addresses, of 4 or 16 bytes each, at which other hosts reach this server. If it
-  // listens on a wildcard, these are the addresses of the host's interfaces.
+  // The addresses at which other machines reach it, 4 or 16 bytes each: on a wildcard, those of the
+  // machine's interfaces.
   std::vector<std::string> addresses() const;
-  // Blocks until `stop_fd` is readable. While `is_cut_off` returns true, UDP responses are delayed
-  // slightly, so that a client that queries several servers prefers another server's response.
-  void serve(const Answer& response, int stop_fd, const std::function<bool()>& is_cut_off = {});
+  // Blocks until `stop_fd` is readable. While `is_cut_off` returns true, replies over UDP are a
+  // little late. A client that asks several servers then takes the reply of another one.
+  void serve(const Answer& answer, int stop_fd, const std::function<bool()>& is_cut_off = {});
 
  private:
   // Over TCP, each message is preceded by its length in two bytes.
@@ -57,13 +57,13 @@ class DnsServer {
   DnsServer(std::unique_ptr<Socket> udp, std::unique_ptr<Socket> tcp, std::uint16_t port)
       : udp_(std::move(udp)), tcp_(std::move(tcp)), port_(port) {}
 
-  void answer_datagrams(const Answer& response, bool delays);
+  void answer_datagrams(const Answer& answer, bool delays);
   void send(Datagram& datagram) const;
   // Sends the delayed replies that are due. Returns how long poll() may wait for the next.
   int send_delayed();
   void accept_connections();
-  // Reads from or writes to the connection. Returns false if the connection must be closed.
-  static bool carry_on(Connection& connection, const Answer& response);
+  // False: the connection is to be closed.
+  static bool carry_on(Connection& connection, const Answer& answer);
 
   std::unique_ptr<Socket> udp_;
   std::unique_ptr<Socket> tcp_;

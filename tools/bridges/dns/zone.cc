@@ -208,17 +208,17 @@ class DnsZone::Reply {
     }
     return add_if_room(std::move(answer));
   }
-  bool has_responses() const { return !responses_.empty(); }
+  bool has_responses() const { return !answers_.empty(); }
 
   // Encodes the response. The addresses of SRV targets are included only if all of them fit.
   std::string encode() {
     // Shuffles the answers, since clients use the first one. But an alias precedes its address.
-    if (has_responses() && ldns_rr_get_type(responses_.front().get()) != LDNS_RR_TYPE_CNAME) {
-      for (std::size_t i = responses_.size(); i > 0; --i) {
-        std::swap(responses_[i - 1], responses_[zone_.random_.below(i)]);
+    if (has_responses() && ldns_rr_get_type(answers_.front().get()) != LDNS_RR_TYPE_CNAME) {
+      for (std::size_t i = answers_.size(); i > 0; --i) {
+        std::swap(answers_[i - 1], answers_[zone_.random_.below(i)]);
       }
     }
-    for (WireRecord& record : responses_) {
+    for (WireRecord& record : answers_) {
       ldns_pkt_push_rr(packet_.get(), LDNS_SECTION_ANSWER, record.release());
     }
     std::string bytes = encode_packet();
@@ -259,7 +259,7 @@ class DnsZone::Reply {
       ldns_pkt_set_tc(packet_.get(), true);
       return false;
     }
-    responses_.push_back(std::move(answer));
+    answers_.push_back(std::move(answer));
     return true;
   }
 
@@ -320,8 +320,8 @@ class DnsZone::Reply {
   std::size_t size_max_;
   std::string_view client_;
   std::int64_t weight_unit_ = 1;
-  std::size_t size_ = 0;  // of the packet with responses_
-  std::vector<WireRecord> responses_;
+  std::size_t size_ = 0;  // of the packet with answers_
+  std::vector<WireRecord> answers_;
   std::vector<WireRecord> additional_;
   std::set<std::string> added_;
 };

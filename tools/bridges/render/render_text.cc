@@ -8,13 +8,13 @@
 namespace conclave::render {
 namespace {
 
-// Returns the instance's host name, or "" for an IP address. This runs for each instance on each
-// change, so it skips full parsing. A directory lists only valid addresses.
+// Empty for an IP address. This runs for each instance at each change, so it parses nothing: a
+// directory shows only valid addresses.
 std::string host_name_of(const InstancePointer& known) {
   const std::string& address = known->instance.address;
   const auto is_numeric = [](char c) { return (c >= '0' && c <= ':') || c == '.'; };
   const std::string_view host = std::string_view(address).substr(0, address.rfind(':'));
-  // Resolvers treat "10.0.0.7.", with a trailing dot, as a host name.
+  // Resolvers take "10.0.0.7." for a name.
   const bool is_number = std::ranges::all_of(host, is_numeric) && !host.ends_with('.');
   return is_number || host.starts_with('[') ? std::string() : std::string(host);
 }

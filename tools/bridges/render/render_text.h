@@ -21,7 +21,7 @@ struct RenderInput {
   std::string prefix{};
   const Values* keys = nullptr;  // by their names without `prefix`
   Values values{};               // those of --set
-  // Describes the instance filter in messages, such as " with --tag a".
+  // What selects the instances in `view`, for messages: " with --tag a".
   std::string selection{};
 };
 
@@ -37,9 +37,9 @@ std::set<std::string> named_hosts(const RenderInput& input);
 AdjustedView without_hosts(const std::shared_ptr<const DirectoryView>& view,
                            const std::set<std::string>& hosts);
 
-// Keeps a service's last instances in the file. If a service had at least `min` available instances
-// when the file was written, and now has fewer, the earlier instances are added to the current
-// ones.
+// Keeps the file from losing the last instances of a service. If a service had at least `min`
+// instances that got requests when the file was written, and now has fewer, the former ones are
+// added to the present ones.
 class LastInstances {
  public:
   explicit LastInstances(std::int64_t min) : min_(min) {}
@@ -47,7 +47,7 @@ class LastInstances {
   AdjustedView add_to(const std::shared_ptr<const DirectoryView>& view) const;
   // Call this when the file has been written with what add_to() returned for `view`.
   void written(const DirectoryView& view);
-  // Returns the host names of the instances that add_to() may add.
+  // The named hosts of the instances that add_to() may add.
   std::set<std::string> named_hosts(const std::vector<std::string>& services) const;
 
  private:

@@ -22,11 +22,11 @@ namespace conclave::cli {
 // its row of the verb's table.
 class Arguments {
  public:
-  // Whether the verb accepts this flag. Use it in code that is shared by several verbs.
+  // Whether the verb has this flag. It is for code that serves several verbs.
   bool takes(FlagId flag) const { return values_.contains(flag); }
 
-  // Whether the user has set the flag. `flag` must be in the verb's table or in global_flags(). Any
-  // other flag is a programming error, and aborts the process.
+  // `flag` must begin a row of the verb's table or of global_flags(); anything else is a
+  // programming error and ends the process.
   bool has(FlagId flag) const { return value(flag).given; }  // as a flag or as a variable
   // Whether a boolean is set, or a flag of another kind is given.
   bool is_in_effect(FlagId flag) const;
@@ -57,12 +57,12 @@ class Arguments {
   const Verb* verb = nullptr;  // null: the command line names none
   bool help = false;
   bool help_is_short = false;         // asked for with -h
-  std::optional<Error> help_error{};  // printed after the help if -h may be the program's flag
+  std::optional<Error> help_error{};  // follows the help if -h may be meant for a program
   std::string group{};                // for `conclave lease --help`: "lease"
   std::vector<std::string> operands;
   std::vector<std::string> command;
   std::vector<std::string> warnings;      // about input that is accepted, but looks like a mistake
-  std::optional<Error> settings_error{};  // returned when the verb tries to connect
+  std::optional<Error> settings_error{};  // fails the verb as soon as it wants to connect
   std::span<char> command_line{};         // the bytes of argv
 
  private:
@@ -78,6 +78,7 @@ class Arguments {
   std::map<FlagId, Value> values_;
 };
 
+// The error for a wrong command line.
 inline Error usage_error(std::string message) {
   return {Errc::invalid_argument, std::move(message)};
 }
@@ -105,16 +106,16 @@ using client::parse_boolean;
 using client::parse_duration;
 
 std::optional<std::int64_t> parse_number(std::string_view text);
-// Parses a lease id, which is hexadecimal as in etcdctl.
+// A lease as etcdctl writes it: hexadecimal.
 std::optional<std::int64_t> parse_lease(std::string_view text);
-// Parses a member id, which is hexadecimal as in etcdctl.
+// A member as etcdctl writes it: hexadecimal.
 std::optional<std::uint64_t> parse_member(std::string_view text);
 
 // The text of --help, for everything, for the verbs of one group ("lease") or for one verb.
 std::string help_text(std::span<const Verb> verbs);
 std::string help_text(std::span<const Verb> verbs, std::string_view group);
 std::string help_text(const Verb& verb);
-// The text of -h for a verb or a group. For a main command, the text fits on one screen.
+// The text of -h for a verb or a group. That of a main command fits on one screen.
 std::string short_help_text(std::span<const Verb> verbs, std::string_view command);
 
 }  // namespace conclave::cli

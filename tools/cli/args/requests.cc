@@ -180,7 +180,7 @@ Result<etcdserverpb::PutRequest> put_request(
 }
 
 Result<etcdserverpb::DeleteRangeRequest> delete_request(const Arguments& arguments) {
-  // Refuse an empty prefix, because it usually comes from an unset shell variable.
+  // An empty key mostly comes from a variable that is not set.
   if (arguments.operands.at(0).empty() && arguments.get(kPrefixFlag)) {
     return usage_error("the prefix is empty; to delete all keys, use: del --from-key ''");
   }

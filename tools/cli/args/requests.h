@@ -34,7 +34,7 @@ Result<etcdserverpb::DeleteRangeRequest> delete_request(const Arguments& argumen
 // True for --consistency l, false for s. Errc::invalid_argument: any other value.
 Result<bool> is_linearizable(const Arguments& arguments);
 
-// The key range that the operands, --prefix and --from-key select.
+// Key and end of a range as the flags --prefix and --from-key ask for them.
 struct KeyRange {
   std::string key{};
   std::string range_end{};

@@ -53,7 +53,7 @@ void hide_passwords(const Arguments& arguments, std::span<char* const> words) {
       value = equals + 1;
     }
     if (kind_of(flag) == ValueKind::password) hide(value);
-    // Compare only the beginning, because the parser may have stripped a line end from the operand.
+    // The operand may have lost a line end.
     const bool is_login_operand = verb.operand_kinds.front() == ValueKind::login && value == word &&
                                   std::string_view(word).starts_with(arguments.operands.at(0));
     if (kind_of(flag) == ValueKind::login || is_login_operand) hide_after_colon(value);
@@ -83,7 +83,7 @@ Result<std::string> read_password_file(const std::string& path) {
 }
 
 std::string keep_password_in_memory(const std::string& password) {
-  // Resolve /proc/self, because /proc may belong to a different PID namespace than getpid().
+  // /proc may count processes in another namespace than getpid() does.
   std::error_code no_proc;
   const std::filesystem::path self = std::filesystem::canonical("/proc/self", no_proc);
   const int file = no_proc ? -1 : ::memfd_create("password", MFD_CLOEXEC);

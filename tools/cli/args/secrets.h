@@ -7,12 +7,13 @@
 
 namespace conclave::cli {
 
-// Overwrites the passwords in argv, because every user of the host can see them in the process
-// list. `arguments` must be the parsed `words`, and must name a verb. It keeps its own copies.
+// Overwrites the passwords in the words of the command line, since every user of the machine can
+// see these in the list of processes. `arguments` must have been parsed before, and must name a
+// verb; they keep the passwords.
 void hide_passwords(const Arguments& arguments, std::span<char* const> words);
 
-// Reads a file of up to 64 KiB; "-" is standard input. If the file cannot be opened, this falls
-// back to the copy in shared memory (password_copy.h). Errors: io, with the path.
+// The bytes of a file of 64 KiB at most; "-" is standard input. If the file cannot be opened, its
+// copy is taken, should there be one (password_copy.h). Errors: io, with the path.
 Result<std::string> read_password_file(const std::string& path);
 
 // Puts the password into a file that exists only in this process's memory, and returns a path below

@@ -133,7 +133,7 @@ int run_snapshot_save(const Arguments& arguments) {
   const std::string& path = arguments.operands.at(0);
   // On a signal, save() fails and removes its partial file. The process then dies by that signal.
   const Signals signals(false);
-  StopOnSignal stop(signals, SnapshotFile::timeout_for(path));
+  StopOnSignal stop(signals, SnapshotFile::patience_for(path));
   const auto saved = save(path, *store, stop.token());
   if (const std::optional<int> signal = stop.finish(); signal && !saved) die_by(*signal);
   if (!saved) return fail(saved.error());

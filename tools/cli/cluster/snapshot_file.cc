@@ -40,7 +40,7 @@ SnapshotFile::~SnapshotFile() {
   if (file_.valid() && part_ != path_) ::unlink(part_.c_str());
 }
 
-std::chrono::milliseconds SnapshotFile::timeout_for(const std::string& path) {
+std::chrono::milliseconds SnapshotFile::patience_for(const std::string& path) {
   const Result<FilePlace> place = find_place(path);
   const bool is_in_place = path == "-" || (place && place->in_place);
   return is_in_place ? std::chrono::milliseconds(0) : StopOnSignal::kPatience;
@@ -100,10 +100,10 @@ Result<std::string> SnapshotFile::set_other_history_aside(std::stop_token stop) 
   if (part_ == path_ || ::access(path_.c_str(), F_OK) != 0) return std::string();
   const server::ReadOptions reading{.stop = std::move(stop)};
   const auto old = server::inspect_snapshot(path_, reading);
-  // Keep an unreadable old file, as it may be valid. Replace it only if it is damaged or foreign.
+  // A file that cannot be read may be the better one. A damaged or foreign file is replaced.
   if (!old && (old.error().code == Errc::io || reading.stop.stop_requested())) return old.error();
   if (!old) return std::string();
-  // Downgrade to a shared lock, which inspect_snapshot() needs. Other writers are still kept out.
+  // A reader needs the shared lock, which still keeps other writers out.
   ::flock(file_.get(), LOCK_SH);
   const auto fresh = server::inspect_snapshot(part_, reading);
   if (!fresh) return fresh.error();
@@ -120,7 +120,7 @@ bool SnapshotFile::rename_part() const {
   if (::renameat2(AT_FDCWD, part_.c_str(), AT_FDCWD, path_.c_str(), RENAME_NOREPLACE) == 0) {
     return true;
   }
-  // NFS does not support RENAME_NOREPLACE, so fall back to link().
+  // NFS does not know that flag.
   return errno == EINVAL && ::link(part_.c_str(), path_.c_str()) == 0 &&
          ::unlink(part_.c_str()) == 0;
 }

@@ -12,7 +12,7 @@
 
 namespace conclave::cli {
 
-// A file that appears at its path complete or not at all, even if this process or the host
+// A file that appears at its path complete or not at all, even if this process or the machine
 // crashes: the bytes go to PATH.part, which commit() syncs and renames. Only its owner can read it.
 // If the path is a symbolic link, this holds for the file that the link leads to.
 //
@@ -23,12 +23,12 @@ namespace conclave::cli {
 // overwrite. Errors are io and name the path.
 class SnapshotFile {
  public:
-  // What to do if the path already exists. With `keep`, create() or commit() then fails.
+  // What becomes of a file that is at the path. To keep it is an error.
   enum class Existing : std::uint8_t { replace, keep };
 
-  // How long a writer may take to clean up after a signal. It is 0 for a FIFO or device, because
-  // there is no partial file to remove, and the reader could block the writer forever.
-  static std::chrono::milliseconds timeout_for(const std::string& path);
+  // The time that a writer gets to end after a signal. None if it writes in place: there is nothing
+  // to remove, and the reader may block it for ever.
+  static std::chrono::milliseconds patience_for(const std::string& path);
 
   // If the path is a FIFO, blocks until it has a reader.
   static Result<SnapshotFile> create(const std::string& path,
@@ -39,10 +39,11 @@ class SnapshotFile {
   ~SnapshotFile();
 
   Result<void> append(std::string_view bytes);
-  // Appends the SHA-256 of all bytes, as etcd's snapshots require. Do not also call sha256().
+  // Appends the hash of all bytes so far, as a snapshot of etcd's ends. Call it in place of
+  // sha256().
   Result<void> append_sha256();
-  // Call this before commit(). If the path holds an older snapshot whose history the new snapshot
-  // does not continue, this renames the old file and returns its new name. Otherwise returns "".
+  // Call it before commit(). If the path has a snapshot, this checks the new one, and renames the
+  // old one unless the new one continues its history. Returns the name that it has given, if any.
   Result<std::string> set_other_history_aside(std::stop_token stop);
   Result<void> commit();
 

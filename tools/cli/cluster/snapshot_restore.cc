@@ -227,7 +227,7 @@ int run_snapshot_export(const Arguments& arguments) {
     return summary;
   };
   const Result<std::string> text =
-      work_on_snapshot(snapshot_flags(arguments), write_file, SnapshotFile::timeout_for(target));
+      work_on_snapshot(snapshot_flags(arguments), write_file, SnapshotFile::patience_for(target));
   if (!text || !fills_standard_output) return print(text);
   std::fputs(text->c_str(), stderr);
   return 0;

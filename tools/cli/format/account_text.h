@@ -7,6 +7,8 @@
 
 namespace conclave::cli {
 
+// Texts about users and roles; see printer.h.
+
 Result<std::string> formatted(const PrintOptions& options,
                               const etcdserverpb::AuthStatusResponse& reply);
 Result<std::string> formatted(const PrintOptions& options,
@@ -21,6 +23,7 @@ Result<std::string> formatted(const PrintOptions& options,
                               const etcdserverpb::AuthRoleGetResponse& reply,
                               const std::string& role);
 
+// For the simple format.
 std::string revoked_text(const etcdserverpb::AuthRoleRevokePermissionRequest& request);
 
 }  // namespace conclave::cli

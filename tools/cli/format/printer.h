@@ -10,6 +10,7 @@
 
 namespace conclave::cli {
 
+// The formats of --write-out.
 enum class Format : std::uint8_t { simple, json, fields, table, protobuf };
 
 struct PrintOptions {
@@ -23,7 +24,7 @@ struct PrintOptions {
 // format, or it does not go with the other options.
 Result<PrintOptions> with_format(std::string_view name, PrintOptions options);
 
-using conclave::formatted;  // the overloads below would otherwise hide base's formatted()
+using conclave::formatted;  // The overloads below would hide it.
 
 // The overloads of formatted() convert the store's replies to text, byte for byte as etcdctl 3.4
 // prints them, with the line ends. Where etcdctl prints less (a changed member as fields or table,
@@ -45,7 +46,7 @@ Result<std::string> formatted(const PrintOptions& options,
                               const etcdserverpb::WatchResponse& reply);
 Result<std::string> formatted(const PrintOptions& options,
                               const etcdserverpb::LeaseGrantResponse& reply);
-// The caller passes the lease's `id`, because the response does not contain it.
+// `id`: of the lease; the reply does not contain it.
 Result<std::string> formatted(const PrintOptions& options,
                               const etcdserverpb::LeaseRevokeResponse& reply, std::int64_t id);
 Result<std::string> formatted(const PrintOptions& options,
@@ -59,6 +60,7 @@ Result<std::string> formatted(const PrintOptions& options,
 
 // The whole reply as JSON or protobuf. In the other formats it is unsupported().
 Result<std::string> encoded(const PrintOptions& options, const google::protobuf::Message& reply);
+// The error for a format that cannot show a reply.
 Error unsupported(const PrintOptions& options);
 
 }  // namespace conclave::cli

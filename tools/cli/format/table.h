@@ -9,10 +9,10 @@ namespace conclave::cli {
 
 using Rows = std::vector<std::vector<std::string>>;
 
-// Returns the text's width in columns, counting UTF-8 characters instead of bytes.
+// The columns that a text takes. They count characters, not bytes.
 std::size_t width_of(std::string_view text);
 
-// Draws a table with borders, as etcdctl does. Each row must have one cell per title.
+// Boxes as etcdctl draws them. Each row has a text for each title.
 std::string draw_table(const std::vector<std::string>& titles, const Rows& rows);
 // Columns as wide as their longest text, without boxes. A column without any text is left out.
 std::string aligned(const Rows& rows, std::string_view indentation = {});

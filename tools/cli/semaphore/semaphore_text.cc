@@ -16,7 +16,7 @@ std::string used_text(const SemaphoreState& state) {
   return formatted("{} of {} held", state.used(), state.limit.total_weight());
 }
 
-// Returns the holder's id or, if that id was generated, a description of its process.
+// The id that the holder was given or, if it has only a generated one, its process.
 std::string holder_name(const PermitHolder& holder) {
   return holder.id.starts_with('+') ? process_text(holder.info) : name_text(holder.id);
 }

@@ -13,8 +13,8 @@
 
 namespace conclave::cli {
 
-// Sets the result of unread_variables(), which fail() and say() add to errors that it may explain.
-// Call this before any thread starts.
+// From now on fail() and say() add this sentence of unread_variables() where they may be the cause.
+// To be called before any thread starts.
 void explain_failures_with(std::string unread_variables);
 // If stderr is a terminal and --quiet is not given, this enables the UnreachableNotice.
 // fail() then names the permissions that `arguments` need, so `arguments` must never be destroyed.
@@ -22,15 +22,16 @@ void explain_failures_with(std::string unread_variables);
 void comment_on_connecting(const Arguments& arguments);
 // Prints the error on one line of stderr, and returns the corresponding exit status.
 int fail(const Error& error);
-// Use this for errors from the store. It turns invalid_argument into refused (exit status 1), so
-// that the error does not look like a wrong command line (123).
+// Marks an error as the store's answer: its "invalid argument" is a refusal (exit status 1), not a
+// wrong command line (123).
 Error of_store(Error error);
 // Writes a line to stderr that begins with the name of this program.
 void say(const std::string& text);
-// Returns advice to print after `line`, or "". The advice is about ignored settings, a missing
-// server or missing permissions. Call this for every printed line; only one call returns advice.
+// Call it after each line for the user. Returns that sentence once a request has failed for a
+// reason that it may explain, or what to do if the first line says that no server answers. It
+// returns a text only once.
 std::string take_explanation(const std::string& line);
-// Returns the terminal's height, which may be 0, or nullopt if stdout is not a terminal.
+// The height of the terminal on standard output, which may say 0; nullopt if that is no terminal.
 std::optional<std::size_t> terminal_rows();
 // On a terminal, clears the screen before `text`, and truncates it to the terminal's height.
 std::string as_screen(std::string text);
@@ -46,14 +47,14 @@ std::vector<std::string> endpoints_of(const Arguments& arguments);
 // Makes the client's options from the global flags. Asks for a password if a user is named without
 // one.
 Result<ClientOptions> client_options(const Arguments& arguments);
-// Sets the login from the flags `user` and `file`, such as --user and --password-file, and from
-// --password. The client then reports on stderr if the store stops accepting the login.
+// Sets user and password from --user, --password and --password-file, or from the twins of the
+// first and the last. The client then says on stderr when the store stops accepting the login.
 void set_login(const Arguments& arguments, TextFlag user, TextFlag file, ClientOptions& options);
 // The flags for reaching the store, as environment variables for a command that may run `conclave`
 // itself. Names of files become absolute, since the command may change its directory.
 std::vector<std::pair<std::string, std::string>> connection_variables(const Arguments& arguments);
-// These variables tell `conclave checkpoint` the namespace of its permit or task, because an
-// intermediate `conclave` may have switched to another namespace.
+// Tells `conclave checkpoint` where its permit or task is, although a command between the two may
+// have chosen another namespace.
 inline constexpr char kPermitNamespaceVariable[] = "CONCLAVE_PERMIT_NAMESPACE";
 inline constexpr char kTaskNamespaceVariable[] = "CONCLAVE_TASK_NAMESPACE";
 // A client with client_options(). It connects at its first call.

@@ -37,7 +37,7 @@ constexpr std::chrono::seconds kLongPoll(5);
 constexpr std::size_t kRenderedMax = 32;
 constexpr const char* kRevocationsUnknown =
     "nothing is shown until a member has told the console which certificates are revoked";
-constexpr const char* kOnlyThisHost =
+constexpr const char* kOnlyThisMachine =
     "this console serves only its own machine, because the cluster has no login. To let other "
     "machines in, run `conclave auth enable`, demand certificates with --trusted-ca-file, or start "
     "the console with --trust-network";
@@ -333,7 +333,7 @@ class Site {
     }
     const bool is_stranger = !options_.access.admits_network && !is_this_machine(request.peer_ip);
     if (is_stranger && !is("GET", "/metrics")) {
-      if (lacks_login()) return send_protected(reply, http::text_response(403, kOnlyThisHost));
+      if (lacks_login()) return send_protected(reply, http::text_response(403, kOnlyThisMachine));
       // The page is refused too, so that nobody types a password into it.
       if (!options_.access.has_tls) {
         return send_protected(reply, http::text_response(403, kPasswordNeedsTls));

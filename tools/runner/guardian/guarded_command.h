@@ -17,8 +17,8 @@
 
 namespace conclave {
 
-// A command that never outlives a deadline. It runs under a guardian, a small separate process. The
-// guardian terminates the command and all its descendants when the deadline passes, or when this
+// A command that never outlives a deadline: it runs under a guardian, a small process of its own
+// that ends it with all its descendants when the deadline passes without an extension, or when this
 // process is gone. So it does not matter whether this process is killed, stopped, or busy.
 //
 // Not covered: descendants that run as another user (they cannot be signalled), a process that the
@@ -35,35 +35,36 @@ namespace conclave {
 //     command->extend(session.valid_until());
 //   }
 //
-// Not thread-safe. Destroying this object closes the connection, which terminates the command.
+// Not thread-safe. Destroying it before the end closes the connection, which ends the command.
 class GuardedCommand {
  public:
-  // Forks the guardian, which waits for start(). Call this while the process has one thread. The
-  // command is looked up in PATH by start(), not here. `command_line` is the memory of argv, where
-  // the guardian writes its own name; it may be empty. `siblings` are the other commands that this
-  // process has prepared. Fails with Errc::io if a system call fails.
+  // Forks the guardian, which waits for start(). Must be called while the process has one thread.
+  // The command is looked up in PATH by start(), not here.
+  // `command_line`: the bytes that argv points to, where the guardian may write its own name; may
+  // be empty. `siblings`: the commands that this process has prepared to run beside this one.
+  // Errc::io if the kernel refuses.
   static Result<GuardedCommand> prepare(std::vector<std::string> command, GuardOptions options,
                                         std::span<char> command_line,
                                         std::span<GuardedCommand> siblings = {});
 
-  // Call this once or, with GuardOptions::repeated, again after each run. If the environment is too
-  // large for a message to the guardian (hundreds of kilobytes), poll_end() reports that the
-  // command was not started.
+  // May be called once; with GuardOptions::repeated, again after each end. If the environment is
+  // too large for a message to the guardian (hundreds of kilobytes), poll_end() reports a command
+  // that was not started.
   void start(Duration ttl, Instant valid_until,
              std::vector<std::pair<std::string, std::string>> environment);
   // Moves the deadline. Sends nothing if `valid_until` has not changed.
   void extend(Instant valid_until);
   void pass_signal(int signal) { send({.kind = ToGuardian::Kind::signal, .signal = signal}); }
-  // Tells the guardian that this process has received `signal`.
+  // Tells the guardian of a signal that this process has got.
   void report_signal(int signal) { send({.kind = ToGuardian::Kind::heard, .signal = signal}); }
-  // Kills the command at once. Call this when the lock is lost.
+  // The lock is lost: the command is killed without grace.
   void end_now() { send({.kind = ToGuardian::Kind::end}); }
-  // Sends SIGTERM to the command and its descendants, and SIGKILL after the grace period.
+  // Sends SIGTERM to the command and its descendants, and SIGKILL after its grace.
   void terminate() { send({.kind = ToGuardian::Kind::terminate}); }
-  // Like terminate(), but kills within 2 s. Call this if the process that held the lock is gone.
+  // The same within 2 s, because the process that held the lock is gone.
   void orphan() { send({.kind = ToGuardian::Kind::orphan}); }
 
-  // True from start() until poll_end() has a result.
+  // From start() until poll_end() has a result.
   bool is_running() const { return is_started_ && !end_; }
   // Becomes readable when poll_end() may have a result.
   int fd() const { return connection_.get(); }
@@ -90,8 +91,8 @@ class GuardedCommand {
   std::optional<CommandEnd> end_;
 };
 
-// Prepares a command for run_once(). Processes that a run leaves behind, such as a gateway, keep
-// running. This forks, so call it while the process has only one thread. Fails with Errc::io.
+// Prepares a command for run_once(). Processes that a run leaves behind, such as a gateway, run on.
+// Call this while the process has only one thread: it forks. Errors: io: the kernel refuses.
 inline Result<GuardedCommand> prepare_repeated(const std::vector<std::string>& words,
                                                std::span<char> command_line) {
   return GuardedCommand::prepare(words, {.leave_running = true, .repeated = true}, command_line);
@@ -103,8 +104,8 @@ CommandEnd run_once(GuardedCommand& command,
                     std::vector<std::pair<std::string, std::string>> environment,
                     const std::stop_token& stop, Instant deadline = Instant::max());
 
-// The two halves of run_once(). If the command is still running at `deadline` or at a stop request,
-// await_end() returns nullopt, and leaves the command running.
+// The two halves of run_once(). await_end() returns nothing if the command still runs at `deadline`
+// or at a stop request, and does not end it.
 void start_once(GuardedCommand& command,
                 std::vector<std::pair<std::string, std::string>> environment);
 std::optional<CommandEnd> await_end(GuardedCommand& command, const std::stop_token& stop,

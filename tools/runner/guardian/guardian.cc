@@ -35,8 +35,8 @@
 namespace conclave {
 namespace {
 
-// Whether `group`, a process group of this session, uses a terminal: either a shell runs the group
-// as a job, or the terminal is its standard input.
+// Whether a terminal deals with that process group of this session: a shell runs it as a job, or
+// it has the terminal as its standard input.
 bool is_terminal_job(pid_t group) {
   if (::tcgetpgrp(STDIN_FILENO) >= 0) return true;
   return group != ::getsid(0) && open_terminal().valid();
@@ -91,7 +91,7 @@ class Guardian {
     const bool is_over = decision.action != KillSchedule::Action::wait;
     if (is_over && is_patient_ && options_.leftovers == Leftovers::may_stay) finish();
     if (decision.action == KillSchedule::Action::terminate) {
-      // `elect` with hooks reacts to a signal by this order. Do not repeat a SIGTERM from systemd.
+      // `elect` with hooks answers a signal with this order, and does not pass the signal on.
       const bool has_had_it = schedule_->cause() == EndCause::abandoned && held_.erase(SIGTERM) > 0;
       if (!has_had_it) end_family(SIGTERM);
     }
@@ -110,7 +110,7 @@ class Guardian {
         in_vain_ ? BootClock::now() + std::chrono::milliseconds(500) : decision.again_at;
     if (is_patient_ && is_job() && !is_over) {
       tell_of_wait();
-      // Poll, because no event tells this process when a shared SSH connection becomes idle.
+      // Nothing wakes this process when a shared connection of SSH becomes idle.
       again_at = std::min(again_at, BootClock::now() + std::chrono::seconds(1));
     }
     arm(again_at);
@@ -135,7 +135,7 @@ class Guardian {
     return signalled;
   }
 
-  // If /proc is missing or hides processes, this falls back to the command's process group.
+  // Where /proc is missing, or hides processes, the command's process group is all that is known.
   Signalled signal_family(int signal) const {
     Signalled signalled = signal_descendants(signal, {terminal_.listener()});
     if (signalled.reached || signalled.out_of_reach) return signalled;
@@ -147,8 +147,8 @@ class Guardian {
     return signalled;
   }
 
-  // Whether to stop waiting for processes that the guardian may not signal. It waits only while the
-  // lock is held and no termination signal has come. The wait after a job has a time limit even so.
+  // The guardian waits for processes that it cannot end only while the lock is held and no signal
+  // has asked for an end. The wait after a job has its limit even so.
   bool gives_up() const {
     return in_vain_ && schedule_->cause() != EndCause::none &&
            (schedule_->cause() != EndCause::leftovers || told_to_end_ || (is_patient_ && is_job()));
@@ -205,7 +205,7 @@ class Guardian {
     return false;
   }
 
-  // Agents such as ssh-agent never exit by themselves. End them once no other leftover needs them.
+  // Agents never end by themselves, but any other process that is left may still need them.
   void end_if_only_agents(const std::vector<pid_t>& left) {
     if (!without_agents(left).empty()) return;
     for (const pid_t agent : left) {
@@ -247,10 +247,10 @@ class Guardian {
     terminal_.end();
     end_.started = true;
     end_.cause = schedule_->cause();
-    // A job may react to ^C by exiting with 0 in mid-work, even after a long rollback.
+    // A job may answer ^C by exiting with 0 in mid-work, also after a long rollback.
     if (is_job() && end_.signal == 0)
       end_.signal = end_.wait_status == 0 ? terminal_.last_key() : terminal_.recent_key();
-    // A shutdown may terminate the leftover processes before its signal reaches the guardian.
+    // A shutdown may end the leftovers before its signal gets here.
     note_exit_before_signal();
     // A shutdown also signals the leftovers itself, and they too may exit with 0.
     end_.is_unfinished = is_job() && (end_.leftovers.front() != '\0' ||
@@ -262,8 +262,8 @@ class Guardian {
     report(has_shared_key_ ? 0 : key);
   }
 
-  // The keeper must see the keypress's signal no later than this report. But `register` would begin
-  // to drain if it saw the signal earlier. Only the keeper of a single run waits for our exit.
+  // The keeper must find the key's signal no later than the report, and `register` would begin to
+  // drain if it found it earlier. Only the keeper of a single run waits for this process's exit.
   [[noreturn]] void report(int key = 0) {
     const auto send_key = [&] {
       ::sigqueue(options_.supervisor, key, {.sival_int = kFromGuardian});
@@ -298,12 +298,12 @@ class Guardian {
     });
   }
 
-  // Forwards a keypress, so that programs beside COMMAND (`make -j`) stop while COMMAND cleans up.
+  // Programs that run beside COMMAND, as under `make -j`, must not go on while it cleans up.
   void share_key(int key) {
     if ((key != SIGINT && key != SIGQUIT) || command_ended_ || is_beside_hooks_) return;
     if (!has_parallel_programs(options_.supervisor)) return;
     output_.on_key(/*is_new=*/true);
-    held_.emplace(key, Instant::max());  // The keeper also gets the signal, and forwards it.
+    held_.emplace(key, Instant::max());  // The keeper gets the key too, and passes it on.
     has_shared_key_ = true;
     terminal_.pass_key_to_job(key);
   }
@@ -323,8 +323,8 @@ class Guardian {
     }
   }
 
-  // A keypress can come from any sender, as sudo and an outer guardian forward it with kill().
-  // `elect` with hooks does not report its signals, and turns a keypress into SIGTERM.
+  // The sender does not matter: sudo and a guardian further out pass a key on with kill(). `elect`
+  // with hooks does not report its signal, and turns a key into SIGTERM.
   void keep_output_open_after(int signal, bool is_new) {
     const bool may_be_key =
         signal == SIGINT || signal == SIGQUIT || (signal == SIGTERM && is_beside_hooks_);
@@ -378,7 +378,7 @@ class Guardian {
       return;
     }
     const auto message = decode_to_guardian(*packet);
-    // Ignoring an unreadable message would leave the keeper waiting for a response.
+    // Ignoring an unreadable message would leave the keeper waiting for an answer.
     CONCLAVE_CHECK(message, "the keeper is of the same program");
     obey(*message);
   }
@@ -405,7 +405,7 @@ class Guardian {
         on_keepers_signal(message.signal);
         break;
       case ToGuardian::Kind::orphan:
-        // A restarted keeper may reclaim its lock or permit before the lease has expired.
+        // A keeper that is restarted may take its turn back before the lease has expired.
         schedule_->kill_by(BootClock::now() + KillSchedule::kGrace);
         [[fallthrough]];
       case ToGuardian::Kind::terminate:
@@ -429,8 +429,8 @@ class Guardian {
     schedule_ = schedule;
   }
 
-  // Forks, and blocks until exec has succeeded or failed. Returns 0 on success. On failure it
-  // returns errno, and leaves no process behind.
+  // Forks, and blocks until exec has succeeded or failed. Returns 0, or else errno; no process is
+  // left then.
   int start_command(const ToGuardian& message) {
     int ends[2];
     if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return errno;
@@ -462,7 +462,7 @@ class Guardian {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (::getppid() != guardian) ::_exit(127);
     terminal_.prepare_command();
-    // The program must not start before the guardian has set up the terminal.
+    // The program must not start before the guardian has seen to the terminal.
     if (char none = 0; terminal_.exists()) ::recv(to_guardian, &none, 1, 0);
     if (options_.without_input) {
       ::dup2(UniqueFd(::open("/dev/null", O_RDONLY | O_CLOEXEC)).get(), STDIN_FILENO);
@@ -491,18 +491,18 @@ class Guardian {
   UniqueFd connection_;
   UniqueFd signals_;
   UniqueFd timer_;
-  // The keeper's process group, if the command joins it; otherwise 0. The command joins only to use
-  // a terminal, because joining has a risk: if no shell controls the group, a member is stopped,
-  // and a child of another group exits in it, then the kernel sends SIGHUP to all members.
+  // The keeper's process group, if the command joins it; otherwise 0. It joins only for the sake of
+  // a terminal: when a child of another group ends in a group that no shell controls, and a member
+  // is stopped, the kernel sends them all SIGHUP.
   pid_t shared_group_;
   std::vector<std::string> command_;
   GuardOptions options_;
   bool is_beside_hooks_;  // the keeper is the hook guardian of `elect`
   SharedTerminal terminal_;
   OutputPipes output_;
-  // systemd signals every process of a unit, so forwarding its signal would signal the command
-  // twice. `held_` delays such a signal until the given time. If the keeper reports the same
-  // signal, it moves to `sent_to_all_`, and is not forwarded this time.
+  // systemd signals each process of a unit, and the command must not get a second signal from here.
+  // So one that systemd sends to the guardian is held back until the given time. If the keeper
+  // reports it too, it counts as sent to all, and is left out once.
   std::map<int, Instant> held_;
   std::set<int> sent_to_all_;
   std::optional<KillSchedule> schedule_;  // null until the command starts
@@ -510,7 +510,7 @@ class Guardian {
   bool command_ended_ = false;
   std::optional<Instant> left_at_;  // when the command left processes behind
   std::string leftovers_;           // their names, until they are reported
-  std::set<pid_t> ended_agents_;    // leftover agents that got SIGTERM early; not reported
+  std::set<pid_t> ended_agents_;    // those of them that got SIGTERM early, and are not reported
   bool in_vain_ = false;            // all processes that are left run as another user
   bool told_to_end_ = false;        // a signal arrived after the command's end
   bool is_patient_ = false;         // the leftovers get more than KillSchedule::kLinger
@@ -519,7 +519,8 @@ class Guardian {
   CommandEnd end_;
 };
 
-// Consumes the next message when no guardian could be forked for it. Only `start` needs a response.
+// Takes the next message in place of a guardian that could not be forked. Only `start` has an
+// answer.
 void refuse_start(const UniqueFd& connection, int error_number) {
   const auto message = decode_to_guardian(receive_packet(connection).value_or(""));
   if (!message || message->kind != ToGuardian::Kind::start) return;

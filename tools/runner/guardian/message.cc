@@ -48,7 +48,7 @@ std::string encode(const ToGuardian& message) {
   return out;
 }
 
-// Both ends of a connection run the same program, so the struct is sent as raw bytes.
+// Both ends of a connection are the same program, so the report travels as its bytes.
 std::string encode(const CommandEnd& end) {
   static_assert(std::is_trivially_copyable_v<CommandEnd>);
   return {reinterpret_cast<const char*>(&end), sizeof(end)};

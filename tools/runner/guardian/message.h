@@ -13,16 +13,16 @@
 
 namespace conclave {
 
-// A message to a guardian from its keeper, the process that holds the lock. It is one packet.
+// A message from the keeper of the lock to its guardian: one packet of a SOCK_SEQPACKET pair.
 struct ToGuardian {
   enum class Kind : std::uint8_t {
-    start = 1,      // run the command: `ttl`, `valid_until`, `environment`
-    extend = 2,     // `valid_until`
-    signal = 3,     // pass `signal` on to the command
-    end = 4,        // the lock is lost: end the command at once
-    heard = 5,      // the keeper has received `signal`; this alone does not forward it
-    terminate = 6,  // the command is no longer wanted: SIGTERM, and later SIGKILL
-    orphan = 7,     // the process that held the lock is gone: like `terminate`, within 2 s
+    start = 1,   // run the command: `ttl`, `valid_until`, `environment`
+    extend = 2,  // `valid_until`
+    signal = 3,  // pass `signal` on to the command
+    end = 4,     // the lock is lost: end the command at once
+    heard = 5,   // the keeper has got `signal`, which is not to be passed on for that reason alone
+    terminate = 6,  // the command is no longer wanted: end it, with time to clean up
+    orphan = 7,     // the process that held the lock is gone: the same, but within 2 s
   };
   Kind kind = Kind::extend;
   Instant valid_until{};
@@ -31,23 +31,23 @@ struct ToGuardian {
   std::vector<std::pair<std::string, std::string>> environment{};
 };
 
-// The guardian's report of how the command ended. It is sent once, when the command has no process
-// left that the guardian may signal.
+// The guardian's report of how the command ended. Sent once, when no process of it is left that the
+// guardian may signal.
 struct CommandEnd {
   bool started = false;
   int error_number = 0;  // if not started: errno
   int wait_status = 0;   // as from waitpid
   EndCause cause = EndCause::none;
-  // Some of the command's processes keep running as another user, and may not be signalled.
+  // Some of its processes run on as another user, and may not be signalled.
   bool out_of_reach = false;
-  int signal = 0;  // the last termination signal that was forwarded to the command, or 0
-  // The command had exited well before `signal` came, which only ended the wait for leftovers.
+  int signal = 0;  // the last one that asked for an end, and was passed on to it; 0: none
+  // It had exited well before any signal came, so `signal` has only cut the wait for leftovers.
   bool exited_before_signal = false;
-  // The command is a job, and the processes that it left behind could not finish their work.
+  // It is a job, and processes that it had left behind could not finish their work.
   bool is_unfinished = false;
-  // The signal of the keypress that ended the command, if the keeper's group got it too; else 0.
+  // The key that has ended it, if the keeper's process group has had that key too; otherwise 0.
   int shared_key = 0;
-  // The names of the leftover processes that were terminated, as a null-terminated text.
+  // The processes that it had left behind, and that were ended: a text for people, ended by a zero.
   std::array<char, 128> leftovers{};
 };
 

@@ -50,8 +50,8 @@ std::optional<ProcessLine> read_process(pid_t pid) {
   const char state = after_name[2];
   char* field = nullptr;
   const auto parent = static_cast<pid_t>(std::strtol(after_name + 3, &field, 10));
-  // The state is that of the main thread, which may have exited before the other threads. The
-  // number of threads is the 16th field after the parent.
+  // The state is that of the main thread, which may have ended before the others. Their number is
+  // the 16th field after the parent.
   long long threads = 0;
   for (int i = 0; i < 16; ++i) threads = std::strtoll(field, &field, 10);
   return ProcessLine{pid, parent, (state == 'Z' || state == 'X') && threads <= 1, state == 'T'};
@@ -63,7 +63,7 @@ std::filesystem::path target_of(const std::string& link) {
   return std::filesystem::read_symlink(link, ignored);
 }
 
-// Whether /proc belongs to our pid namespace. Otherwise its pids would name the wrong processes.
+// The numbers in the /proc of another namespace would name other processes here.
 bool has_own_proc() {
   return target_of("/proc/self") == std::to_string(::getpid());
 }
@@ -98,8 +98,8 @@ std::string first_line(pid_t pid, const char* file_name) {
   return line;
 }
 
-// ssh's ControlPersist keeps a connection open under the title "ssh: SOCKET [mux]". Another job may
-// be using it. The kernel lists the socket once, and again for each client, with a random suffix.
+// ControlPersist keeps a connection open under the title "ssh: SOCKET [mux]". Another job may be
+// using it. The kernel lists the socket once, and again for each client, with a temporary ending.
 bool is_idle_ssh_master(const std::string& title) {
   constexpr std::string_view kLead = "ssh: ";
   const std::size_t end = title.rfind(" [mux]");
@@ -113,7 +113,7 @@ bool is_idle_ssh_master(const std::string& title) {
   return count <= 1;
 }
 
-// With ProxyJump, a persistent ssh connection runs through a second process, `ssh -W`.
+// ProxyJump carries such a connection in a second process, `ssh -W`.
 bool is_ssh_jump(const std::string& words) {
   return words.find(std::string_view("\0-W\0", 4)) != std::string::npos;
 }
@@ -185,7 +185,7 @@ pid_t guardian_above(pid_t process) {
   return 0;
 }
 
-// If a `conclave` leads its process group, the other members are its pipeline, not its callers.
+// A `conclave` that leads its group has no caller there: the others are its own pipeline.
 bool has_parallel_programs(pid_t supervisor) {
   std::unordered_set<pid_t> callers;
   std::unordered_set<pid_t> jobs;

@@ -97,7 +97,7 @@ MonitorResponse Monitor::ask(std::string_view role, std::string_view leader, Dur
   const Instant deadline = BootClock::now() + timeout;
   if (state_ != State::running && !start(deadline, stop)) return {};
   // Discard output that the monitor printed before this question, because it is stale.
-  take_unread(responses_.read_end);
+  take_unread(answers_.read_end);
   const std::string question =
       formatted("{} {}\n", role, printable(std::string(leader.substr(0, kQuestionLeaderBytesMax))));
   Result<MonitorResponse> response = Error{Errc::io, "cannot be asked"};
@@ -134,7 +134,7 @@ bool Monitor::start(Instant deadline, const std::stop_token& stop) {
     if (!await_end(line_, stop, std::min(deadline, soon))) return false;
   }
   take_unread(questions_.read_end);
-  take_unread(responses_.read_end);
+  take_unread(answers_.read_end);
   start_once(line_, environment_);
   state_ = State::running;
   return true;
@@ -146,9 +146,9 @@ Result<MonitorResponse> Monitor::await_response(Instant deadline, const std::sto
   LineBuffer buffer;
   for (;;) {
     pollfd sources[3] = {
-        {responses_.read_end.get(), POLLIN, 0}, {line_.fd(), POLLIN, 0}, {stopped.fd(), POLLIN, 0}};
+        {answers_.read_end.get(), POLLIN, 0}, {line_.fd(), POLLIN, 0}, {stopped.fd(), POLLIN, 0}};
     ::poll(sources, 3, poll_timeout_ms(deadline));
-    for (const std::string& line : buffer.add(take_unread(responses_.read_end))) {
+    for (const std::string& line : buffer.add(take_unread(answers_.read_end))) {
       if (trimmed(line).empty() || response.report.add_line(line)) continue;
       if (!response.take_line(line)) {
         return Error{Errc::io, "has printed \"" + printable(line.substr(0, 60)) +

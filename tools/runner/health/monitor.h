@@ -66,7 +66,7 @@ class Monitor {
           Environment environment)
       : line_(std::move(line)),
         questions_(std::move(questions)),
-        responses_(std::move(responses)),
+        answers_(std::move(responses)),
         peers_(std::move(peers)),
         name_(std::move(name)),
         environment_(std::move(environment)) {}
@@ -80,7 +80,7 @@ class Monitor {
 
   GuardedCommand line_;
   Pipe questions_;
-  Pipe responses_;
+  Pipe answers_;
   UniqueFd peers_;
   std::string name_;
   Environment environment_;

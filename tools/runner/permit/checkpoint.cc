@@ -14,10 +14,10 @@ namespace conclave::runner {
 namespace {
 
 constexpr const char* kSemaphore = "CONCLAVE_SEMAPHORE_NAME";
-// This variable has a line "REVISION KEY" for each key that must keep that create revision.
+// A line "REVISION KEY" for each key that must have that create revision.
 constexpr const char* kPermit = "CONCLAVE_PERMIT";
 
-Result<void> check_in_flight(const Disk& disk, const PermitFiles& files) {
+Result<void> check_under_way(const Disk& disk, const PermitFiles& files) {
   if (!is_rollout_checkpoint(files.checkpoint_path())) {
     const Result<std::optional<std::string>> record = disk.read(files.run_name());
     if (!record) return record.error();
@@ -41,14 +41,14 @@ Result<std::optional<std::string>> read_checkpoint_file(const std::filesystem::p
   StateDirectory directory(file.parent_path());
   const PermitFiles files(directory, file.stem().string());
   Result<std::optional<std::string>> bytes = files.checkpoint();
-  if (const Result<void> held = check_in_flight(directory, files); !held) return held.error();
+  if (const Result<void> held = check_under_way(directory, files); !held) return held.error();
   return bytes;
 }
 
 Result<void> write_checkpoint_file(const std::filesystem::path& file, const std::string& bytes) {
   StateDirectory directory(file.parent_path());
   const PermitFiles files(directory, file.stem().string());
-  return check_in_flight(directory, files).and_then([&] { return files.save_checkpoint(bytes); });
+  return check_under_way(directory, files).and_then([&] { return files.save_checkpoint(bytes); });
 }
 
 std::vector<std::pair<std::string, std::string>> RunAccess::variables() const {

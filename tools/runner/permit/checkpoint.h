@@ -12,20 +12,21 @@
 
 namespace conclave::runner {
 
-// Lets `conclave checkpoint` find the checkpoint of the run that started it.
+// How `conclave checkpoint` reaches the checkpoint of the run that it is a part of.
 
 // Names the file of a pinned permit's or a rollout's checkpoint. It is empty for other permits.
 inline constexpr const char* kCheckpointFileVariable = "CONCLAVE_CHECKPOINT_FILE";
 // The id of a semaphore's permit. It is empty if the permit has no checkpoint.
 inline constexpr const char* kRunIdVariable = "CONCLAVE_RUN_ID";
 
-// Reads a checkpoint file, if it exists. Errors: not_held if the run is over; io; corrupt.
+// The checkpoint in that file; nullopt: there is none. Errors: not_held: the run is over; io;
+// corrupt.
 Result<std::optional<std::string>> read_checkpoint_file(const std::filesystem::path& file);
 Result<void> write_checkpoint_file(const std::filesystem::path& file, const std::string& bytes);
 // The host of a rollout keeps its checkpoint on its own disk alone, and sets no RunAccess.
 bool is_rollout_checkpoint(const std::filesystem::path& file);
 
-// The data that `conclave semaphore` passes to its command in environment variables.
+// What `conclave semaphore` writes into the environment of its command.
 struct RunAccess {
   using Environment = std::function<std::optional<std::string>(const std::string& name)>;
 
@@ -34,7 +35,7 @@ struct RunAccess {
   std::vector<Guard> guards{};  // as long as all of them hold, the command has its permit
 
   std::vector<std::pair<std::string, std::string>> variables() const;
-  // Fails with invalid_argument outside a semaphore's command, or if the permit has no id.
+  // Errc::invalid_argument: this is no command of a semaphore, or its permit has no id.
   static Result<RunAccess> from(const Environment& environment);
 };
 

@@ -26,20 +26,19 @@ std::string time_text(std::int64_t since_1970_ms) {
   return {text, size};
 }
 
-std::string not_here_text(const std::string& name, const TickAnswer& response) {
+std::string not_here_text(const std::string& name, const TickAnswer& answer) {
   const std::string job = name_text(name);
-  const std::string machine =
-      response.newest ? process_text(response.newest->info) : "another machine";
-  switch (response.state) {
+  const std::string machine = answer.newest ? process_text(answer.newest->info) : "another machine";
+  switch (answer.state) {
     case TickState::done:
       return formatted("{} is done: {} ran it{}", job, machine,
-                       response.newest ? " in " + length_text(response.newest->duration) : "");
+                       answer.newest ? " in " + length_text(answer.newest->duration) : "");
     case TickState::left_out:
       return job + " is left out this time: " + machine + " still runs it for an earlier period";
     case TickState::given_up:
       return job + " has failed in this period, last on " + machine +
              ", and is not repeated; to run it again, add --attempts " +
-             std::to_string(response.newest ? response.newest->attempt + 1 : 2);
+             std::to_string(answer.newest ? answer.newest->attempt + 1 : 2);
     case TickState::due:
     case TickState::under_way:
       break;

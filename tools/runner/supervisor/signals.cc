@@ -69,9 +69,9 @@ void ignore_broken_pipes() {
   ::sigaction(SIGPIPE, &ignore, nullptr);
 }
 
-StopOnSignal::StopOnSignal(const Signals& signals, std::chrono::milliseconds timeout)
+StopOnSignal::StopOnSignal(const Signals& signals, std::chrono::milliseconds patience)
     : ended_(needed_descriptor(::eventfd(0, EFD_CLOEXEC))),
-      thread_([this, &signals, timeout] { listen(signals, timeout); }) {}
+      thread_([this, &signals, patience] { listen(signals, patience); }) {}
 
 StopOnSignal::~StopOnSignal() {
   finish();
@@ -88,7 +88,7 @@ std::optional<int> StopOnSignal::finish() {
   return signal;
 }
 
-void StopOnSignal::listen(const Signals& signals, std::chrono::milliseconds timeout) {
+void StopOnSignal::listen(const Signals& signals, std::chrono::milliseconds patience) {
   for (;;) {
     pollfd sources[2] = {{signals.fd(), POLLIN, 0}, {ended_.get(), POLLIN, 0}};
     if (::poll(sources, 2, -1) < 0) continue;
@@ -98,7 +98,7 @@ void StopOnSignal::listen(const Signals& signals, std::chrono::milliseconds time
       signal_.store(*signal);
       stop_.request_stop();
       pollfd ended{ended_.get(), POLLIN, 0};
-      if (::poll(&ended, 1, static_cast<int>(timeout.count())) == 0) die_by(*signal);
+      if (::poll(&ended, 1, static_cast<int>(patience.count())) == 0) die_by(*signal);
       return;
     }
   }

@@ -8,7 +8,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr Duration kDrainTimeout = 10s;
+constexpr Duration kDrainPatience = 10s;
 
 }  // namespace
 
@@ -20,7 +20,7 @@ void SimNode::drain() {
 }
 
 bool SimNode::drained() {
-  if (site_.world.now() - drain_->began >= kDrainTimeout) return true;
+  if (site_.world.now() - drain_->began >= kDrainPatience) return true;
   if (!replica_->idle()) return false;
   drain_->served = true;
   return replica_->settled();
