@@ -12,7 +12,7 @@
 //   const auto reply = call<api::MemberListCall>(client);
 namespace conclave::client {
 
-// The part of call_at() that is the same for all calls, so that it is compiled only once.
+// The part of call_at() that is the same for all calls. It is no template, so it compiles once.
 Result<void> exchange_messages(Client& client, const std::string& endpoint, const char* path,
                                const google::protobuf::MessageLite& request,
                                google::protobuf::MessageLite& reply, CallKind kind,

@@ -11,7 +11,7 @@
 namespace conclave::client {
 
 // Renews a lease after each third of its TTL, and blocks until `on_renewal` returns false. The
-// first renewal may take `timeout`; a later one is repeated until the lease may have expired.
+// first renewal may take `timeout`; later renewals are retried until the lease may have expired.
 // Errors: those of Client::renew().
 inline Result<void> keep_alive(Client& client, LeaseId lease, std::chrono::milliseconds timeout,
                                const std::function<bool(const Renewal&)>& on_renewal) {

@@ -15,7 +15,7 @@ namespace {
 // After this long without a retry, the next retry belongs to a new fault and is reported at once.
 constexpr Duration kRetryCalm = std::chrono::seconds(10);
 
-// One refusal is no event: the caller sees the error, or a recipe is testing a permission.
+// A single refusal is not reported: the caller sees the error, or a recipe is testing a permission.
 constexpr std::int64_t kRefusalsUntilEvent = 3;
 // Each refusal is reported once per period, and a period has at most kRefusalEventsMax reports.
 constexpr Duration kRefusalPeriod = std::chrono::minutes(5);

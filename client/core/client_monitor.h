@@ -58,7 +58,7 @@ class ClientMonitor final : public Monitor {
   Instant retried_at_{};
   std::int64_t unreported_retries_ = 0;
 
-  // How often each refusal has come, and how many were reported, in the present period.
+  // How often each refusal has occurred in the current period, and how many were reported.
   std::map<std::string, std::int64_t> refusals_;
   std::int64_t refusal_events_ = 0;
   Instant refusal_period_ends_at_ = Instant::min();

@@ -134,7 +134,7 @@ void ClusterCheck::ask_all() {
   asked_at_ = store_.executor().now();
   for (Question& question : questions_) {
     // Forget old cluster ids, which may date from before a restore. But if the ids differ, keep
-    // each until its request times out, because a distant second cluster may just be slow.
+    // each id until its request times out, because a distant second cluster may just be slow.
     if (!is_split_ || (question.stream && asked_at_ >= question.asked_at + kQuestionTimeout)) {
       question.cluster_id = 0;
     }

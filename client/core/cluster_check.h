@@ -20,7 +20,7 @@ namespace conclave::client {
 // if it refuses the watch.
 inline constexpr std::string_view kIdentityMethod = "/etcdserverpb.Watch/Watch";
 std::string identity_request();
-// nullopt: the reply names no cluster.
+// Returns nullopt if the reply has no cluster id.
 std::optional<ResponseHeader> identity_in(std::string_view reply);
 
 // Whether `txn` has the form with which every recipe acquires: it puts a key on the condition that

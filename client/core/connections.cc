@@ -8,10 +8,10 @@
 namespace conclave::client {
 namespace {
 
-// The least time between two connections that a client gives up, on average over its endpoints.
-// During an election all members refuse all clients, and each new connection costs a handshake.
+// The minimum time between two reconnects of a client, on average over its endpoints. During an
+// election all members refuse all clients, and each new connection costs a handshake.
 constexpr Duration kLeastConnectionLife = std::chrono::milliseconds(200);
-// The same for a connection on which a call has timed out while other calls were answered.
+// The minimum time between reconnects if a call has timed out while other calls were answered.
 constexpr Duration kLeastBusyConnectionLife = std::chrono::seconds(10);
 // A client with several endpoints can try the others, so it keeps its connections for the time that
 // an election usually takes.
@@ -83,7 +83,7 @@ bool Connections::note_timeout(ConnectionId connection, Instant sent_at) {
   if (!is_current(connection)) return false;
   State& state = states_[connection.endpoint];
   const Instant now = executor_->now();
-  // Calls with short deadlines add up, or a client that makes only such calls would never leave.
+  // Add up the timeouts of short calls. Otherwise a client with short deadlines never reconnects.
   if (sent_at >= state.answered_at) state.silent_since = std::min(state.silent_since, sent_at);
   const bool is_silent = state.silent_since <= now - kStallTime;
   // Other calls were answered, so this call is probably just slow. But a member that is cut off

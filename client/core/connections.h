@@ -17,7 +17,7 @@ namespace conclave::client {
 // that its late failure is not blamed on a newer connection.
 struct ConnectionId {
   Endpoints::Index endpoint = 0;
-  std::uint64_t number = 0;  // 0: the request's fate has no effect on any connection
+  std::uint64_t number = 0;  // 0: a failure of the request closes no connection
 };
 
 // Decides when to give up the connection to an endpoint. One address may stand for several members,
@@ -41,7 +41,7 @@ class Connections {
 
   // Closes the connections to the endpoints that have left the rotation.
   void endpoints_changed();
-  // Gives up a connection that has not failed, so the monitor hears nothing of it.
+  // Closes a connection that has not failed, without reporting a disconnect to the monitor.
   void leave(Endpoints::Index endpoint);
 
   // The connection that a request to this endpoint would use now.
@@ -50,7 +50,7 @@ class Connections {
   // Whether a connection was given up within the last few seconds.
   bool suspects_a_member() const { return bad_members_.is_ongoing(executor_->now()); }
 
-  // The next four do nothing for a connection that is not current.
+  // The next four methods ignore a `connection` that has already been replaced.
   void note_answer(ConnectionId connection);
   void note_failure(ConnectionId connection, const CallStatus& status);
   // A call has had no answer since `sent_at`; it may merely be slow. Returns whether the connection
@@ -59,8 +59,8 @@ class Connections {
   // A request that a healthy member answers at once, such as a renewal, has had no answer.
   void note_silence(ConnectionId connection);
 
-  // For the Dialer, before an attempt to connect. `is_spare`: an earlier attempt is unanswered, so
-  // this attempt must not share that attempt's connection.
+  // The Dialer calls this before each attempt to connect. `is_spare` means that an earlier attempt
+  // is still unanswered, so the new attempt needs a separate connection.
   void note_dial(Endpoints::Index endpoint, bool is_spare);
   void note_failed_dial(Endpoints::Index endpoint, const std::string& message);
 
@@ -69,7 +69,7 @@ class Connections {
     std::uint64_t number = 1;
     bool is_up = false;  // a server has answered on the current connection
     bool was_ever_up = false;
-    bool has_reported_failed_dial = false;  // since a server last answered
+    bool has_reported_failed_dial = false;  // reset when a server answers
     Instant answered_at = Instant::min();
     // The send time of the oldest call that has timed out since the last response to any call.
     Instant silent_since = Instant::max();

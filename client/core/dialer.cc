@@ -127,8 +127,8 @@ void Dialer::report_failure(Endpoints::Index index, const CallStatus& status) {
   const std::string& name = endpoints_->name(index);
   const std::string failure = failure_text(name, status.message);
   connections_.note_failed_dial(index, failure);
-  // A server that refuses the connection, for example because of the client's certificate, explains
-  // more than a dead member does. So keep a refusal unless that same server is now unreachable.
+  // A refused connection, for example because of the client's certificate, is a more useful error
+  // than a dead member. So keep the refusal unless the refusing server is now unreachable.
   const bool keeps_refusal = tells_of_no_server(failure) && !last_failure_.empty() &&
                              !tells_of_no_server(last_failure_) &&
                              last_failure_.find(name + ": ") == std::string::npos;

@@ -83,7 +83,7 @@ void EndpointProbe::probe(Endpoints::Index index, int number) {
 void EndpointProbe::ask_for_leader(Endpoints::Index index) {
   ask(index, kLeaderMethod, {}, [this, index](const CallStatus& status, std::string_view bytes) {
     const Duration round_trip = candidates_[index].cost;
-    // Some releases of etcd tell their status only to root. The nearest member then wins.
+    // Some etcd releases answer Status only for root. In that case, choose the nearest member.
     if (judge(status).code == Errc::permission_denied) return finish(index, 2 * round_trip);
     etcdserverpb::StatusResponse reply;
     if (status.code != 0 || !reply.ParseFromString(std::string(bytes)) || reply.leader() == 0) {
@@ -117,7 +117,7 @@ void EndpointProbe::conclude() {
     endpoints_->use(index);
   }
   if (endpoints_->current() == current) return;
-  // An idle connection can die unnoticed, so a later failover must not rely on this one.
+  // Close the old connection: it could die unnoticed while idle, and then delay a failover.
   connections_->leave(current);
   renewer_->move_to_current_endpoint();
   watches_->move_to_current_endpoint();

@@ -32,11 +32,11 @@ class EndpointProbe {
   // A client is busy if it makes this many writes within this time.
   static constexpr int kBusyWrites = 8;
   static constexpr Duration kBusyTime = std::chrono::seconds(2);
-  // The least time between two rounds. The Raft leader may have changed by then.
+  // The minimum time between two rounds of probes. The Raft leader may have changed by then.
   static constexpr Duration kPause = std::chrono::seconds(30);
-  // For so long, a client does not return to an endpoint that has failed it.
+  // After an endpoint has failed, the client does not return to it for this long.
   static constexpr Duration kAvoidTime = std::chrono::minutes(10);
-  // Probes per endpoint and round. The fastest counts, since the first includes the connecting.
+  // Probes per endpoint and round. The fastest probe counts, since the first must also connect.
   static constexpr int kProbes = 5;
 
   EndpointProbe(Executor& executor, Endpoints& endpoints, Connections& connections, Caller& caller,

@@ -5,7 +5,7 @@ namespace {
 
 constexpr std::string_view kNoServer = "no server answers at ";
 
-// The part of `text` behind the first `mark`, or all of it.
+// Returns the part of `text` after the first `mark`, or the whole text if it has no `mark`.
 std::string_view text_behind(std::string_view text, std::string_view mark) {
   const std::size_t at = text.find(mark);
   return at == std::string_view::npos ? text : text.substr(at + mark.size());
@@ -33,7 +33,7 @@ std::string failure_text(std::string_view endpoint, std::string_view text) {
     cause.remove_prefix(kNotAccepted.size());
     return sentence(kNoServer, cause == "FD Shutdown" ? "Connection timed out" : cause);
   }
-  // OpenSSL takes the first bytes of a plain answer for the version of TLS.
+  // If the server does not use TLS, OpenSSL misreads its first bytes as a TLS version.
   if (cause.ends_with("wrong version number") || cause.ends_with("WRONG_VERSION_NUMBER")) {
     cause =
         "the server does not use TLS; write http:// and give no TLS files, or turn on TLS there";

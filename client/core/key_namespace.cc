@@ -61,7 +61,7 @@ void add_prefix(Message& message, const FieldDescriptor* field, const std::strin
   }
   if (field->name() != "key") return;
   std::string key = fields.GetString(message, field);
-  // A watch takes the empty key for the first key. All other calls refuse it, so it stays empty.
+  // A watch takes an empty key as the first key. Other calls refuse it, so leave it empty.
   if (key.empty() && field->containing_type()->name() == "WatchCreateRequest") key = kZeroByte;
   if (!key.empty()) fields.SetString(&message, field, prefix + key);
   const FieldDescriptor* end_field = field->containing_type()->FindFieldByName("range_end");
@@ -106,7 +106,7 @@ void change_keys(Message& message, FieldChange change, const std::string& prefix
 
 // Translates the messages of one method.
 struct Translation {
-  const MethodDescriptor* method;  // null: it is unknown, so no request may be sent
+  const MethodDescriptor* method;  // null for an unknown method, which is never sent
   const std::string* prefix;
 
   std::optional<std::string> request(std::string_view bytes) const {

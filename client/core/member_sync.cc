@@ -20,7 +20,7 @@ bool is_on_this_host(const Endpoint& endpoint) {
   return host.empty() || is_loopback(host) || is_wildcard_host(host);
 }
 
-// Returns the members' addresses that the client may use, and that it was not given.
+// Returns the members' addresses that the client may use, except its configured endpoints.
 std::vector<std::string> usable_addresses(const etcdserverpb::MemberListResponse& list,
                                           const Endpoints& endpoints, bool has_tls_files) {
   const std::vector<std::string> in_use = endpoints.names(endpoints.rotation());
@@ -92,7 +92,7 @@ void MemberSync::begin_in(Duration pause) {
   timer_.set(*executor_, executor_->now() + pause, [this] { begin(); });
 }
 
-// A client that makes no calls must follow the members too, so a round connects if need be.
+// An idle client must also track the member list, so each refresh connects if necessary.
 void MemberSync::begin() {
   timer_.cancel();
   dialer_->cancel(std::exchange(connecting_, 0));
@@ -173,7 +173,7 @@ void MemberSync::visit() {
 
 void MemberSync::try_return(Endpoints::Index given) {
   if (!endpoints_->is_learned(endpoints_->current())) return;
-  // An idle connection can die unnoticed.
+  // Close the connection, because it could die unnoticed while idle.
   dialer_->connections().leave(given);
   list_members(given, [this, given](const CallStatus& status, std::string_view bytes) {
     const std::optional<etcdserverpb::MemberListResponse> list = list_in(status, bytes);

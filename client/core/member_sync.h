@@ -26,7 +26,7 @@ class MemberSync {
   static constexpr Duration kFirstDelay = std::chrono::milliseconds(100);
   // The delay before connecting to learned endpoints, so that short commands never do.
   static constexpr Duration kVisitDelay = std::chrono::seconds(1);
-  // After this many failed rounds, which outlast an election, another member is asked.
+  // After this many failed refreshes, which take longer than an election, ask another member.
   static constexpr int kFailuresUntilMove = 6;
   static constexpr Duration kTimeout = std::chrono::seconds(5);
 
@@ -35,7 +35,7 @@ class MemberSync {
     bool has_tls_files = false;  // so an endpoint without a scheme uses TLS
   };
 
-  // `changed` is called after the learned endpoints, or the one in use, have changed.
+  // Calls `changed` after the learned endpoints or the current endpoint have changed.
   MemberSync(Executor& executor, Endpoints& endpoints, Dialer& dialer, Caller& caller,
              Options options, std::function<void()> changed);
   ~MemberSync();
@@ -43,7 +43,7 @@ class MemberSync {
   MemberSync(const MemberSync&) = delete;
   MemberSync& operator=(const MemberSync&) = delete;
 
-  // Starts the first round now, because a new lease needs other members to fail over to.
+  // Fetches the first member list now, because a new lease needs other members to fail over to.
   void note_grant();
 
  private:

@@ -61,7 +61,7 @@ void ReconnectingStream::open() {
   opening_ = true;
   caller_->with_token([this, alive = std::weak_ptr(alive_)](const Result<std::string>& token) {
     if (alive.expired() || !opening_) return;
-    // Each open() after a close() adds one of these callbacks. Only the first may go on.
+    // Each open() after a close() adds one of these callbacks. Only the first may connect.
     if (connecting_ != 0 || reopen_timer_.is_set()) return;
     opening_ = false;
     if (!owner_.needs_it() || stream_) return;

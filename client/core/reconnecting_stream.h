@@ -36,9 +36,9 @@ class ReconnectingStream {
     std::function<void()> opened;
     std::function<void(std::string_view bytes)> received;
     std::function<void()> dropped;  // also if there was no stream
-    // The store refuses the stream or the user, so another attempt is of no use. Follows `dropped`.
+    // Called after `dropped` if the store refuses the stream or the user. A retry is then useless.
     std::function<void(const Error& error)> refused;
-    // Whether to try again after a refused login that a change of the password file may mend.
+    // Whether to retry after a refused login, because the password file may still be updated.
     bool waits_for_password = false;
     // Optional. May keep an unresponsive stream open for late responses. Called before `dropped`.
     std::function<void(SilentStream silent)> left{};
@@ -58,19 +58,19 @@ class ReconnectingStream {
   const std::string& token() const { return token_; }
   ClientMonitor* monitor() const { return dialer_->monitor(); }  // may be null
   Instant opened_at() const { return opened_at_; }
-  // Whether its token is a JWT, which has three parts.
+  // Whether the stream's token is a JWT, which has three parts.
   bool has_signed_token() const { return std::ranges::count(token_, '.') == 2; }
-  // Why there is no stream, or why the last one has ended; empty: nothing has failed.
+  // Why there is no stream, or why the last stream ended. Empty if nothing has failed.
   const std::string& last_failure();
 
-  // Does nothing if it is open, or being opened.
+  // Does nothing if the stream is already open, or is being opened.
   void open();
-  // It must be open.
+  // The stream must be open.
   void send(std::string message) { stream_->send(std::move(message)); }
   // Call this after a good response. It resets the backoff.
   void succeeded();
 
-  // Opens the stream anew if it is at another endpoint. This counts as no failure.
+  // Reopens the stream if it is not at the current endpoint. This does not count as a failure.
   void move_to_current_endpoint();
 
   // These three end the stream and open another.
@@ -78,7 +78,7 @@ class ReconnectingStream {
   void leave_silent_endpoint();  // the client's other streams leave it, too
   void renew_token();
 
-  // Ends the stream, and opens no other by itself.
+  // Ends the stream without reopening it.
   void drop();
   // Ends the wait for a connection, if there is one.
   void stop_dialing();

@@ -9,7 +9,7 @@
 // For a proxy, which has to know exactly how the store has refused a call.
 namespace conclave::client {
 
-// The refusal that has exactly this text; nothing for any other text.
+// Returns the refusal that has exactly this text, or nullopt for any other text.
 inline std::optional<api::Refusal> refusal_with_text(std::string_view text) {
   for (int number = 0; number <= static_cast<int>(api::kLastRefusal); ++number) {
     const auto refusal = static_cast<api::Refusal>(number);

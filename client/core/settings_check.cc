@@ -35,7 +35,7 @@ void SettingsCheck::tick() {
   if (std::exchange(endpoint_, current) == current && now < due_) return;
   due_ = now + std::min((now - began_) / 2, kLongestPause);
   check_certificate();
-  // With one endpoint, a warning would come too late.
+  // With only one endpoint, a warning about its member's removal would come too late.
   if (visits_.size() > 1 && core_.dialer().connected()) list_members();
 }
 

@@ -27,17 +27,17 @@ class TxnBatcher {
   struct Txn {
     std::string request;
     Instant deadline;
-    Channel::UnaryDone done;  // empty: it has been answered
+    Channel::UnaryDone done;  // empty once the transaction is answered
   };
   using SendAlone = std::function<void(Txn txn, std::string_view token)>;
 
   TxnBatcher(Executor& executor, Channel& channel, SendAlone send_alone)
       : executor_(executor), channel_(channel), send_alone_(std::move(send_alone)) {}
 
-  // Call it before each transaction on a channel that is connected, with the number of that
-  // channel's unanswered calls. False: send this transaction in another way.
+  // Call this before each transaction on a connected channel, with the number of the channel's
+  // unanswered calls. Returns false if the transaction must be sent outside a batch.
   bool prepare(std::string_view request, std::string_view token, std::size_t open_calls);
-  // Only right after prepare() has returned true.
+  // Call this only right after prepare() has returned true.
   void add(Txn txn);
   // Sends the transactions that are waiting for more to join them.
   void send_next();

@@ -20,7 +20,7 @@ class TxnStreamPolicy {
   static constexpr std::size_t kStreamBytes = 256 << 10;
   static constexpr Duration kStreamLife = std::chrono::seconds(3);
 
-  // Notes a transaction. Returns whether a stream should be open for the next ones.
+  // Records a transaction. Returns whether to keep a stream open for later transactions.
   bool note_call(Instant now) {
     calls_ = now < idle_at_ ? calls_ + (calls_ < kBusyCalls ? 1 : 0) : 1;
     idle_at_ = now + kIdleLife;

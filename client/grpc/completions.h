@@ -26,7 +26,7 @@ class Completions {
 
   grpc::CompletionQueue& queue() { return queue_; }
 
-  // One deliver() must follow.
+  // Call deliver() exactly once for each call of expect().
   void expect() {
     const std::lock_guard lock(mutex_);
     ++expected_;
@@ -37,7 +37,7 @@ class Completions {
     } else {
       loop_.deliver(std::move(task));
     }
-    // Under the lock, since the destructor may return at once.
+    // Notify under the lock, because the waiting destructor may return at once.
     const std::lock_guard lock(mutex_);
     if (--expected_ == 0) none_expected_.notify_all();
   }

@@ -19,15 +19,14 @@ namespace conclave::client {
 
 namespace {
 
-// The longest single wait. ConditionVariable waits on CLOCK_MONOTONIC, which stands still
-// while the host is suspended, so a timer that came due meanwhile is noticed this much later at
-// most.
+// The longest single wait. ConditionVariable waits on CLOCK_MONOTONIC, which stands still while the
+// host is suspended, so this limit bounds how late a timer fires after a suspension.
 constexpr std::chrono::seconds kWaitMax{1};
 
 // How often to forward signals that a task has raised. A system call per task would be too slow.
 constexpr std::chrono::milliseconds kSignalInterval{100};
 
-// A caller leaves further tasks to the loop thread, so that its own call returns in time.
+// A calling thread runs at most this many of the loop's tasks, so that its call returns in time.
 constexpr int kInlineTasksMax = 16;
 
 // After this many tasks have queued up, the loop thread runs all tasks for a while. It is then
@@ -182,7 +181,7 @@ bool LoopExecutor::runs_on_this_thread() const {
 }
 
 Poller& LoopExecutor::attach_poller() {
-  // The first poller starts gRPC, whose threads inherit the mask.
+  // The first poller starts gRPC, whose threads inherit the signal mask.
   const ScopedSignalMask blocked;
   poller_ = Poller::of_this_process();
   allows_inline_ = true;
@@ -242,7 +241,7 @@ void LoopExecutor::run_or_post(Task task) {
     return enqueue({.task = std::move(task)});
   }
   const SignalBlocker blocker;
-  // A write that is sent on a connection that has closed meanwhile would have an unknown outcome.
+  // Poll first to notice a closed connection: a write sent on it would have an unknown outcome.
   poller_->catch_up();
   const caller_runs::DeferredWakeups deferred;
   deliver(std::move(task));
@@ -257,7 +256,7 @@ void LoopExecutor::deliver(Task task) {
   is_busy_ = true;
   for (int left = kInlineTasksMax; left > 0 && allows_inline_ && !stopping_; --left) {
     if (tasks_.empty() || tasks_.front().is_for_own_thread) break;
-    // Otherwise a succession of callers could keep the loop thread from renewing the sessions.
+    // Stop if a timer is due, or a series of callers could keep the loop from renewing sessions.
     if (timers_.next() <= now()) break;
     run_first_task(lock);
   }
@@ -292,7 +291,7 @@ void LoopExecutor::cancel(TimerId timer) {
   if (timer == 0) return;
   const auto found = timers_by_id_.find(timer);
   if (found == timers_by_id_.end()) return;
-  // The task's destructor may cancel timers, so it runs after both tables are in order.
+  // The task's destructor may cancel timers, so destroy the task only after updating both tables.
   const auto cancelled = timers_.take(found->second);
   timers_by_id_.erase(found);
 }

@@ -41,7 +41,7 @@ class Poller {
 
   grpc::CompletionQueue& queue() { return *queue_; }
 
-  // Counts the threads and loops that need another thread to poll. Polling never pauses for them.
+  // Counts the threads and loops that need another thread to poll. While any do, polling goes on.
   void count_dependents(int change);
   // Whether a caller could poll now. The answer may be outdated at once.
   bool is_pausing();

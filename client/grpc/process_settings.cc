@@ -36,8 +36,8 @@ thread_local bool forks_with_grpc_running = false;
 
 void before_fork() {
   forks_with_grpc_running = false;
-  // The child of a process with a client is refused anyway. In a process that has itself inherited
-  // a running gRPC, the mutex of grpc_is_initialized() may be locked for ever.
+  // If a client exists, the child cannot connect anyway. If this process has itself inherited a
+  // running gRPC, the mutex of grpc_is_initialized() may be locked for ever.
   if (live_clients > 0 || has_inherited_grpc) return;
   const auto deadline = last_client_ended_at.load() + kGrpcStopTimeout;
   while (expects_grpc_to_stop && grpc_is_initialized() != 0 &&

@@ -5,8 +5,8 @@
 // Settings and state of gRPC that apply to the whole process.
 namespace conclave::client {
 
-// Each client reports its beginning and its end. gRPC may need a moment after the last client to
-// end its threads, so a fork() in that moment waits for it, for at most a second and a half.
+// Each client calls these functions when it starts and ends. gRPC may need a moment to end its
+// threads after the last client, so a fork() in that moment waits for up to 1.5 s.
 void note_client_began();
 void note_client_ended();
 
@@ -15,12 +15,12 @@ void note_client_ended();
 // itself. gRPC 1.51 also never stops after a channel was destroyed in the middle of connecting.
 bool lacks_grpc_threads();
 
-// Errors: io: gRPC does not run yet, and would lack threads or file descriptors.
+// Fails with Errc::io if gRPC has not started yet, and would lack threads or file descriptors.
 Result<void> check_grpc_can_start();
 
 // The following settings are for a program's own code, never for the library.
 
-// Debian's Abseil searches for deadlocks in each of gRPC's locks; see client/README.md.
+// Turns off the deadlock detection that Debian's Abseil runs in gRPC's locks; see client/README.md.
 void turn_off_deadlock_search();
 
 // A thread of gRPC may still be closing a TLS connection while the process exits, and would crash

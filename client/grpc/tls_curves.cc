@@ -11,7 +11,7 @@
 namespace conclave::client {
 namespace {
 
-// From the range for private use. The extension is never sent.
+// A TLS extension number from the range for private use. The extension is never sent.
 constexpr unsigned kUnsentExtension = 0xff43;
 
 thread_local bool is_own_connection = false;
@@ -38,7 +38,7 @@ bool goes_to_own_server(const SSL* connection) {
   return server_names().all.contains(name);
 }
 
-// gRPC hides its connections, so they are recognized by the settings that it gives them.
+// gRPC does not expose its TLS connections, so recognize them by the settings that gRPC uses.
 bool has_grpc_settings(SSL* connection) {
   std::string suites;
   for (int i = 0; const char* const name = SSL_get_cipher_list(connection, i); ++i) {

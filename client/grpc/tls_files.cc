@@ -82,7 +82,7 @@ std::string time_fault(const std::string& certificate_text) {
   return {};
 }
 
-// `texts` holds the previous contents. They are kept for a pipe, which can be read only once.
+// `texts` holds the previous contents, which are reused for a pipe: it can be read only once.
 Result<TlsTexts> read_texts(const TlsOptions& files, TlsTexts texts) {
   for (const auto& [path, text] :
        {std::pair(&files.ca_file, &texts.authorities),

@@ -23,8 +23,8 @@ struct TlsTexts {
 // are left, and otherwise empty. Blocks while it reads the file.
 std::string expiry_warning(const std::string& cert_file);
 
-// Reads and checks a client's TLS files. gRPC would take unusable ones, and then fail each call as
-// if the store were unreachable.
+// Reads and checks a client's TLS files. gRPC would accept unusable files, and then fail each call
+// as if the store were unreachable.
 //
 // Not thread-safe. Blocks while it reads the files.
 class TlsFiles {

@@ -115,7 +115,7 @@ class TxnStream::Call final : public std::enable_shared_from_this<Call> {
     return &operation;
   }
 
-  // The status may overtake the last message, and has to wait for it.
+  // The status may arrive before the last message. The status is then held until the message comes.
   void on(Step step, const std::optional<std::string>& message) {
     if (owner_ == nullptr || step == Step::start) return;
     if (step == Step::finish) {

@@ -28,12 +28,12 @@ class TxnStream {
   TxnStream(const TxnStream&) = delete;
   TxnStream& operator=(const TxnStream&) = delete;
 
-  // Call it before each short transaction on a `channel` that is connected. It opens and closes the
-  // stream as needed. False: this transaction needs a call of its own.
+  // Call this before each short transaction on a connected `channel`. Opens and closes the stream
+  // as needed. Returns false if the transaction must be sent as a unary call.
   bool prepare(const std::shared_ptr<grpc::Channel>& channel, std::string_view token);
   // Whether a transaction is in flight.
   bool is_busy() const { return done_ != nullptr; }
-  // Only right after prepare() has returned true.
+  // Call this only right after prepare() has returned true.
   void send(const std::string& request, Instant deadline, Channel::UnaryDone done);
 
  private:

@@ -51,7 +51,7 @@ class AssignmentReader {
   static bool starts_with_quote(std::string_view text) {
     return text.starts_with('"') || text.starts_with('\'');
   }
-  // Unlike in a shell, a blank alone ends no value, so that lists and paths need no quotes.
+  // Unlike in a shell, a blank alone does not end a value, so lists and paths need no quotes.
   static bool ends_value(std::string_view text) {
     const std::string_view next = after_blanks(text);
     if (is_line_end(next)) return true;
@@ -147,7 +147,7 @@ class AssignmentReader {
       rest_.remove_prefix(1);
     }
     while (!ends_value(rest_)) {
-      // One blank at a time would make ends_value() search the others again and again.
+      // Take all blanks at once, or ends_value() would rescan the remaining blanks each time.
       value += rest_.substr(0, rest_.size() - after_blanks(rest_).size());
       rest_ = after_blanks(rest_);
       const std::size_t end = closing_quote();
@@ -229,7 +229,7 @@ class AssignmentReader {
   Assignment current_;
   std::map<std::string, std::size_t> latest_;  // by name, the place in found_
   std::size_t expanded_bytes_ = 0;             // limited, since each line A=$A$A doubles a value
-  std::size_t counted_bytes_ = 0;              // line_number() has looked at these
+  std::size_t counted_bytes_ = 0;              // the bytes that line_number() has scanned
   int lines_ = 1;
 };
 

@@ -36,7 +36,7 @@ const std::vector<std::string_view>& setting_names() {
   return names;
 }
 
-// Says why a line is not understood, or nothing. It quotes no value, which may be a password.
+// Says why a line is not understood, if so. Never quotes the value, which may be a password.
 std::string flaw_of_line(const Assignment& one, std::string_view text) {
   if (one.name.empty()) {
     const std::string invisible = invisible_character_in(
@@ -77,7 +77,7 @@ bool share_a_member(std::string_view some, std::string_view others) {
 }
 
 // Our systemd units get their variables from the file that CONCLAVE_UNIT_SETTINGS names. Fails if
-// that contradicts the settings file, since units and shells could then take different locks.
+// that file contradicts the settings file, since units and shells could then take different locks.
 Result<void> check_units(const Variables::Reader& variable, const std::string& file, bool closed) {
   const std::string shared = variable("CONCLAVE_UNIT_SETTINGS").value_or("");
   if (shared.empty() || setting_in(file, "CONCLAVE_ENDPOINTS") == "") return {};
@@ -213,8 +213,8 @@ Result<void> Variables::read_settings(const std::string& path) {
   return {};
 }
 
-// Overriding the user also overrides the file's password, and the certificate its key. A
-// certificate names a user too, so it also overrides the file's login, which would otherwise win.
+// A user from the environment also overrides the file's password, and a certificate the file's key.
+// A certificate names a user too, so it also overrides the file's login, which would otherwise win.
 bool Variables::is_overridden(const std::string& name) const {
   const auto is_set = [this](const std::string& variable) {
     return !counts_as_unset(environment_(variable).value_or(""));

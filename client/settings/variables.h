@@ -16,8 +16,8 @@ namespace conclave::client {
 inline constexpr char kClientSettingsPath[] = "/etc/conclave/connection.conf";
 // This variable names a settings file to read instead of kClientSettingsPath.
 inline constexpr char kSettingsFileVariable[] = "CONCLAVE_SETTINGS_FILE";
-// An empty variable counts as unset, so this one passes --namespace '' on to a child. It names the
-// settings file whose namespace is turned off, because a child may have another file.
+// An empty variable counts as unset, so a child learns of --namespace '' through this variable. The
+// value names the settings file whose namespace is off, because a child may use another file.
 inline constexpr char kNoNamespaceVariable[] = "CONCLAVE_NO_NAMESPACE";
 
 // Returns the name and the value of a line NAME=VALUE, as assignments_in() reads it. The name is
@@ -39,8 +39,8 @@ Error bare_namespace_error(const std::string& origin, const std::string& key_nam
 std::optional<std::string> process_variable(const std::string& name);
 
 // The variables of an environment and, after add_settings_file(), those of the settings file. If
-// both set a variable, the environment's value counts. Its login or certificate replaces the
-// file's as a whole.
+// both set a variable, the environment's value counts. A login or certificate in the environment
+// replaces the file's as a whole.
 class Variables {
  public:
   using Reader = std::function<std::optional<std::string>(const std::string& name)>;

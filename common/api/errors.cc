@@ -121,7 +121,7 @@ static_assert(std::ranges::is_sorted(kRefusals, {}, &RefusalRow::refusal));
 }  // namespace
 
 RefusalText text_of(Refusal refusal) {
-  // A member of a later release may send a refusal that this one does not know.
+  // A member of a later release may send a refusal that this release does not know.
   if (refusal > kLastRefusal) return {unknown, "etcdserver: unknown refusal"};
   const RefusalRow& row = kRefusals[static_cast<std::size_t>(refusal)];
   return {row.code, row.text};

@@ -4,9 +4,8 @@
 
 namespace conclave::api {
 
-// Added to the revisions when a new cluster starts from old data. It exceeds what a cluster makes
-// in a year at 30,000 changes a second. It is small enough that revisions stay exact in JSON after
-// several thousand such starts.
+// Added to the revisions when a new cluster starts from old data. The bump exceeds a year of writes
+// at 30,000 a second. Even after several thousand bumps, revisions stay exact in JSON.
 inline constexpr std::int64_t kRevisionBump = 1'000'000'000'000;
 
 }  // namespace conclave::api

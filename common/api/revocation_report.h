@@ -19,7 +19,7 @@ struct RevocationReport {
 
 // Replaces the report that the response may have already.
 void set_revocation_report(const RevocationReport& report, etcdserverpb::StatusResponse& status);
-// Nothing if the server does not enforce stored revocations, as etcd does not.
+// Returns nullopt if the server does not enforce stored revocations. etcd, for example, does not.
 std::optional<RevocationReport> revocation_report_of(const etcdserverpb::StatusResponse& status);
 
 }  // namespace conclave::api

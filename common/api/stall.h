@@ -4,11 +4,11 @@
 
 namespace conclave::api {
 
-// A member whose disk hangs, or that cannot apply the cluster's entries for another reason, says so
-// in one of Status.errors. That error has this prefix, and the rest of it is meant for people.
+// A member is stalled if it cannot apply the cluster's entries, for example because its disk hangs.
+// It then adds an error with this prefix to Status.errors. The rest of the text is for people.
 inline constexpr std::string_view kStallPrefix = "stalled: ";
 
-// Returns that error of a StatusResponse, or an empty text if the member is not stalled.
+// Returns the kStallPrefix error of a StatusResponse, or "" if the member is not stalled.
 template <class Status>
 std::string_view stall_in(const Status& status) {
   for (const auto& error : status.errors()) {

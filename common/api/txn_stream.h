@@ -16,7 +16,7 @@ namespace conclave::api {
 inline constexpr std::string_view kTxnStreamPath = "/conclave.KV/TxnStream";
 inline constexpr std::string_view kTxnPath = "/etcdserverpb.KV/Txn";
 
-// A longer request needs a call of its own.
+// A longer request is sent as a unary call instead.
 inline constexpr std::size_t kStreamedTxnBytesMax = 16 << 10;
 
 }  // namespace conclave::api

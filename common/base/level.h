@@ -9,7 +9,7 @@ namespace conclave {
 using Level = std::uint32_t;
 
 inline constexpr Level kUnknownLevel = 0;
-// Two builds of 0.1.0 are in use, without and with users and roles. Neither states its level.
+// Two builds of 0.1.0 are in use, with and without users and roles. Neither reports a level.
 inline constexpr Level kFirstLevel = 1;
 inline constexpr Level kAccountsLevel = 2;
 // Release 0.2.0. From here on, servers announce their level, and refuse data of a higher level.

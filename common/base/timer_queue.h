@@ -7,7 +7,7 @@
 
 namespace conclave {
 
-// Work that is due at later times. Work of the same time keeps its order. Not thread-safe.
+// A queue of tasks by due time. Tasks with the same time keep their order. Not thread-safe.
 template <class Time, class Work = std::function<void()>>
 class TimerQueue {
   using Waiting = std::pmr::multimap<Time, Work>;

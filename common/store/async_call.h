@@ -11,7 +11,7 @@
 
 namespace conclave {
 
-// A call whose handler runs once, for whichever of its ends comes first.
+// An asynchronous call. Its handler runs once: on the result, a stop request or the shutdown.
 template <class T>
 struct PendingCall {
   void finish(Result<T> result) {
@@ -23,9 +23,9 @@ struct PendingCall {
   std::optional<std::stop_callback<Executor::Task>> on_shutdown;
 };
 
-// Runs `start(finish)` as a task, and passes the result that it gives to `finish` on to a user's
-// handler. If `stop` is requested or the executor ends first, the handler gets `if_in_flight`, and
-// the result is dropped. Any thread may call it.
+// Runs `start(finish)` as a task. When the task calls `finish`, the user's handler gets the result.
+// If `stop` is requested or the executor ends first, the handler gets `if_in_flight`, and the
+// result is dropped. Any thread may call this function.
 template <class T, class Start>
 void call_with_handler(Executor& executor, std::stop_token stop, Errc if_in_flight, Start start,
                        Store::Done<T> done) {

@@ -65,7 +65,7 @@ void Wakeup::wait(std::optional<Duration> timeout) {
     if (loop_ != nullptr) loop_->count_sleepers(+1);
     lock.unlock();
     const timespec end = monotonic_time_in(timeout.value_or(Duration::max()));
-    // A wait that has timed out may have left a post behind.
+    // An earlier wait that timed out may have left the semaphore posted.
     while ((::sem_clockwait(&wake_, CLOCK_MONOTONIC, &end) == 0 || errno == EINTR) &&
            !is_notified_) {
     }

@@ -31,19 +31,19 @@ struct Silence {
 // run no more tasks: the posted task may be user code, or may register a user's callback.
 class CallerRunsExecutor : public Executor {
  public:
-  // These two are for tasks that call no code of the user, now or later, except by call_user().
-  // Runs the task on this thread if no other is ahead of it, and posts it otherwise.
+  // Runs the task on this thread if no other task is queued, and posts it otherwise. Tasks passed
+  // to these two methods must never call user code, except through call_user().
   virtual void run_or_post(Task task) = 0;
   virtual void post_to_own_thread(Task task) = 0;
   // From a task: runs `code` now if this is the executor's own thread, and posts it there if not.
   virtual void call_user(Task code) = 0;
 
-  // Fetches answers and runs their tasks until `done`, but only briefly, and perhaps not at all.
+  // Polls for responses and runs their tasks until `done`. May return early, or do nothing.
   virtual void work_until(const std::atomic<bool>& done) = 0;
   // Call with +1 when a thread sleeps until another thread fetches its response, and -1 afterwards.
   virtual void count_sleepers(int change) = 0;
 
-  // From any thread. Zero while no task runs.
+  // Any thread may call this. Returns zero while no task runs.
   virtual Duration age_of_running_task() const = 0;
   Silence& silence() { return silence_; }
 
@@ -80,7 +80,7 @@ class Wakeup : public std::enable_shared_from_this<Wakeup> {
  private:
   friend class DeferredWakeups;
 
-  // May be null. It is used only while a thread is in wait(), which keeps it alive.
+  // May be null. It is used only while a thread is in wait(), which keeps the executor alive.
   CallerRunsExecutor* loop_ = nullptr;
   std::mutex mutex_;
   sem_t wake_{};  // a condition variable would cost the woken thread one more system call

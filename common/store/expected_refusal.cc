@@ -14,7 +14,7 @@ void expect_refusal() {
 }
 
 bool is_refusal_expected_by(const std::function<void()>& deliver) {
-  // A callback may end another call, and so get here again.
+  // Save the flag: a callback may end another call, and so re-enter this function.
   const bool outer = std::exchange(is_refusal_expected, false);
   deliver();
   return std::exchange(is_refusal_expected, outer);

@@ -6,10 +6,10 @@
 // A refusal is then no fault, and must not become a ClientEvent::Kind::refused.
 namespace conclave {
 
-// Call it while you handle such a refusal, within the Store's callback. Elsewhere it has no effect.
+// Call this in the Store's callback that gets an expected refusal. Elsewhere it has no effect.
 void expect_refusal();
 
-// For a Store: runs `deliver`, and returns whether that has called expect_refusal().
+// A Store calls this to run `deliver`. Returns whether `deliver` has called expect_refusal().
 bool is_refusal_expected_by(const std::function<void()>& deliver);
 
 }  // namespace conclave

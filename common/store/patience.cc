@@ -9,11 +9,12 @@ namespace {
 
 using caller_runs::CallerRunsExecutor;
 
-// A task that runs this long counts as blocked. On a loaded host, short tasks can come close.
+// A task that runs this long counts as blocked. Under load, short tasks can take almost as long.
 constexpr Duration kBlockedAfter = std::chrono::milliseconds(250);
 constexpr Duration kOverduePoll = std::chrono::milliseconds(10);
 
-// All destructors together may wait this much longer than one, enough for a change of Raft leader.
+// All destructors together may wait this much longer than a single destructor. The extra time is
+// enough for a change of Raft leader.
 constexpr Duration kSharedWait = std::chrono::seconds(2);
 // A shorter wait without an answer does not count as silence.
 constexpr Duration kShortestSilence = std::chrono::milliseconds(200);

@@ -15,7 +15,7 @@ namespace conclave {
 // Whether one task has been running for so long that it is probably waiting for something.
 bool is_blocked(const Executor& executor);
 
-// The error of a thread that has stopped waiting. Unless `has_begun`, nothing was sent or will be.
+// The error for a thread that has stopped waiting. Unless `has_begun`, the request is never sent.
 Error no_reply_error(const Executor& executor, bool has_begun, bool is_write);
 
 class Patience {
@@ -25,13 +25,13 @@ class Patience {
   // `slack` is how long after the deadline an executor that is not blocked may still reply.
   Patience(const Executor& executor, Duration slack) : executor_(executor), slack_(slack) {}
 
-  // How long to wait for the reply before asking again; nullopt: give up.
+  // Returns how long to wait for the reply before calling this again, or nullopt to give up.
   std::optional<Duration> next_wait(Instant deadline);
 
  private:
   const Executor& executor_;
   Duration slack_;
-  // The slack counts from here, because the whole process may have been stopped at the deadline.
+  // When we noticed the deadline. The slack starts then, since the process may have been paused.
   std::optional<Instant> noticed_at_;
 };
 

@@ -17,7 +17,7 @@ namespace conclave {
 struct WaitLimit {
   Instant deadline = Instant::max();
   std::stop_token stop{};
-  // Once its task has begun, a write that is given up has an unknown outcome.
+  // If the thread stops waiting for a write whose task has begun, the outcome is unknown.
   bool is_write = false;
   Duration slack = Patience::kUsualSlack;
 };
@@ -33,7 +33,7 @@ class PendingReply {
   explicit PendingReply(Executor& executor)
       : wakeup_(std::make_shared<caller_runs::Wakeup>(executor)) {}
 
-  // The task calls this before it sends anything. False: the waiting thread has given up.
+  // The task calls this before it sends anything. Returns false if the waiter has given up.
   bool begin();
   // Ends sleep_for() without an answer.
   void nudge() { wakeup_->notify(); }
@@ -54,8 +54,8 @@ class PendingReply {
   std::atomic_flag has_response_;
 };
 
-// A Result that a task sets, and for which one thread waits. Share it between the two, so that each
-// may end before the other.
+// A Result that a task sets, and for which one thread waits. The task and the thread must share
+// ownership, because either may end first.
 template <class T>
 class Reply : public PendingReply {
  public:
@@ -72,7 +72,7 @@ class Reply : public PendingReply {
     if (auto error = wait_for_response(executor, limit)) return *std::move(error);
     return take();
   }
-  // Only after the state has been `answered`.
+  // Call this only after the state has become `answered`.
   T take() { return std::move(value_.value()); }
 
  private:

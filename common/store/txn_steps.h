@@ -23,8 +23,8 @@ inline CallOptions options_with(Timeout timeout) {
   return {.timeout = std::chrono::ceil<std::chrono::milliseconds>(timeout.length())};
 }
 
-// The steps of a TxnBuilder or a GuardedTxn. when() adds a condition; then() adds an operation for
-// when all of them hold, otherwise() one for when they do not.
+// The steps of a TxnBuilder or a GuardedTxn. when() adds a condition. The operations of then() run
+// if all conditions hold, and those of otherwise() if not.
 template <class Self>
 class TxnSteps {
  public:
@@ -35,7 +35,7 @@ class TxnSteps {
     for (Compare& compare : all) add(steps_.compares, compare);
     return static_cast<Self&>(*this);
   }
-  // The same for a temporary, so that the compiler warns of a chain that lacks its commit().
+  // Overloads for a temporary, so that the compiler warns about a chain that lacks its commit().
   template <class Conditions = Compare>
       [[nodiscard]] Self&& when(Conditions conditions) && CONCLAVE_LIFETIME_BOUND {
     return std::move(when(std::move(conditions)));

@@ -7,18 +7,18 @@
 
 namespace conclave {
 
-// Learns how long an attempt to write has to wait for its answer, much as TCP learns its
-// retransmission timeout. A healthy cluster keeps the value at milliseconds, so the short limits
-// with which recipes leave a frozen member stay in force. A slow cluster raises it above them.
+// Learns how long a write should wait for its response, much as TCP learns its retransmission
+// timeout. On a healthy cluster the value is milliseconds, so recipes keep their short timeouts and
+// leave a frozen member quickly. On a slow cluster the value exceeds those timeouts.
 class WriteTimeout {
  public:
-  // The next write may have to wait for a sync that has just begun, for its own, and for a
-  // follower's. So it can take three times as long as one that found the disks idle.
+  // The next write may wait for three disk syncs: a running sync, its own, and a follower's. So it
+  // can take three times as long as a write that found the disks idle.
   void note_answer(Instant sent_at, Instant now) {
     answered_sent_at_ = std::max(answered_sent_at_, sent_at);
     set(std::max(3 * (now - sent_at), length(now) / 2), now);
   }
-  // Silence does not tell a frozen member from a slow cluster. The next attempt goes to another
+  // A timeout can mean a frozen member or a slow cluster. So the next attempt goes to another
   // member, and gets twice the time.
   void note_timeout(Instant sent_at, Instant now) {
     if (sent_at < answered_sent_at_) return;  // a later write has shown that the cluster works

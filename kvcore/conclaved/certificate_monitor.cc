@@ -90,7 +90,7 @@ void CertificateMonitor::check(std::time_t now) {
     const bool is_due = validity.expires_soon(now) || !validity.contains(now);
     ends.add({{"flag", file.flag}}, static_cast<double>(validity.not_after));
     soon.add({{"flag", file.flag}}, is_due ? 1 : 0);
-    // A proxy adds its warnings to those of the member behind it.
+    // A proxy's warnings are listed with the upstream member's warnings, so name the proxy.
     const std::string flag = (is_proxy_ ? "the proxy's --" : "--") + file.flag;
     if (file.port == nullptr && holds_foreign_key(*pem)) {
       warnings.push_back("the file in " + flag +

@@ -34,7 +34,7 @@ class CertificateMonitor {
   // Like check(), but also logs for each port whether it could load its current certificate files.
   void report(std::time_t now);
 
-  // These two return the warnings and the metrics from the last check().
+  // These two methods return the warnings and the metrics from the last check().
   std::vector<std::string> warnings() const;
   std::string metrics() const;
   // Returns the certificates that this server presents, in PEM form and without their chains.

@@ -33,7 +33,7 @@ Error wrong(const std::string& path, const YAML::Mark& mark, const std::string& 
   return {Errc::invalid_argument, formatted("{}{}: {}", path, place, what)};
 }
 
-// YAML takes an invisible character for a letter, and may complain only some lines later.
+// YAML parses an invisible character as a letter, and may report an error only some lines later.
 Error with_invisible_character(Error error, std::string_view text) {
   for (int number = 1; !text.empty(); ++number) {
     const std::string_view line = take_until(text, '\n');
@@ -45,7 +45,7 @@ Error with_invisible_character(Error error, std::string_view text) {
   return error;
 }
 
-// The sections of the file, whose keys are flags without their prefix.
+// A section of the file. Each key in a section is a flag's name without the section's prefix.
 struct Section {
   std::string_view key;
   std::string_view prefix;
@@ -56,7 +56,7 @@ constexpr Section kSections[] = {{"client-transport-security", ""},
                                  {"discovery-config", "discovery-"}};
 
 constexpr std::string_view kKeyCharacters = "abcdefghijklmnopqrstuvwxyz0123456789-_.";
-// etcd ignores these keys. They resemble flags, but are no typing errors.
+// etcd ignores these keys. They resemble flags, but must not be reported as typos.
 constexpr std::string_view kRetired[] = {"log-output", "ca-file", "peer-ca-file"};
 
 std::string flag_of(std::string_view prefix, const std::string& key) {
@@ -136,7 +136,7 @@ class Reader {
   FileSettings take_file() { return std::move(file_); }
 
  private:
-  // Counts an entry of `parent` each time that an alias leads to it.
+  // Counts an entry of `parent` against the limits, again for each alias that leads to the entry.
   Result<void> count(const YAML::Node& parent, std::size_t bytes) {
     if (++entries_ > kEntriesMax) return wrong(path_, parent.Mark(), "has over 10000 entries");
     bytes_ += bytes;
@@ -227,7 +227,8 @@ Result<FileSettings> read_config_file(const std::string& path) {
                                     text);
   }
   FileSettings file = reader.take_file();
-  // The file is meant for another program. With all defaults, the server would found a new cluster.
+  // A file with only unknown keys is meant for another program. With all defaults, the server would
+  // found a new cluster.
   if (file.flags.empty() && !file.unknown_keys.empty()) {
     return wrong(
         path, YAML::Mark::null_mark(),

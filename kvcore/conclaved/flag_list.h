@@ -277,7 +277,7 @@ const IdleFlag* find_idle_flag(std::string_view name);
 // Returns a flag's canonical name, because etcd renamed many flags from experimental-NAME to NAME.
 std::string_view current_name(std::string_view name);
 
-// These two accept both current and former names, and also cover the idle flags.
+// These two functions accept both current and former names, and also cover each IdleFlag.
 bool is_known_flag(std::string_view name);
 bool is_boolean_flag(std::string_view name);
 // Returns true if the flag is meant to reject callers that lack the right certificate.

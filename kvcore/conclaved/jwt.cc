@@ -55,8 +55,8 @@ bool is_meant_for(const json& claims, const std::string& audience) {
                            : *named == audience;
 }
 
-// cpp-jwt's own checks of the claims are not those of RFC 7519: it accepts a token in the second of
-// `exp`, and for ever if that is negative, and throws at claims of an unexpected type.
+// cpp-jwt's own checks of the claims violate RFC 7519. It accepts a token in the second of `exp`,
+// and for ever if `exp` is negative. It also throws on claims of an unexpected type.
 std::optional<Claims> claims_in(const json& claims, const TokenSettings& settings) {
   if (!claims.is_object() || !is_meant_for(claims, settings.audience)) return std::nullopt;
   for (const char* time : {"exp", "nbf", "iat"}) {
@@ -155,7 +155,7 @@ class Jwt final : public auth::SignedTokens {
     const std::size_t second = token.rfind('.');
     if (!signature_.fits(token.substr(0, second), token.substr(second + 1))) return std::nullopt;
     const json header = object_in(token.substr(0, first));
-    // `crit` lists extensions that a reader must understand (RFC 7515, 4.1.11); this one has none.
+    // `crit` lists extensions that a reader must understand (RFC 7515, 4.1.11); we support none.
     if (!header.is_object() || header.value("alg", json()) != settings_.algorithm ||
         header.contains("crit")) {
       return std::nullopt;

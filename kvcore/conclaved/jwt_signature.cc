@@ -16,11 +16,12 @@
 #include "conclave/conclaved/flag_values.h"
 
 // cpp-jwt decodes the PEM text of a key for every token, which takes twenty times as long as
-// checking a signature, on the thread that serves all clients. Its calls of OpenSSL's decoders find
-// the overloads below, which are declared first and match better.
+// checking a signature, on the thread that serves all clients. The caching overloads below
+// intercept cpp-jwt's calls of OpenSSL's decoders, because they are declared first and match
+// better.
 namespace jwt {
 
-// Decodes only if the text differs from this thread's last one. The caller frees the key.
+// Decodes a key, or reuses this thread's last key if the text is the same. The caller frees it.
 template <auto kDecode>
 EVP_PKEY* remembered_key(BIO* in) {
   thread_local std::string last_text;
@@ -62,7 +63,7 @@ namespace {
 using SigningKey = std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)>;
 using KeyText = std::unique_ptr<BIO, decltype(&BIO_free)>;
 
-// A public key may also be that of a certificate, as in etcd. Null if the text holds none.
+// As in etcd, a certificate may supply the public key. Returns null if `pem` has no key.
 SigningKey key_in(const std::string& pem, bool is_private) {
   if (is_private) return first_private_key(pem);
   if (SigningKey key = first_in_pem(pem, PEM_read_bio_PUBKEY, EVP_PKEY_free)) return key;
@@ -222,7 +223,7 @@ std::optional<std::string> JwtSignature::sign(std::string_view text) const {
 }
 
 bool JwtSignature::fits(std::string_view text, std::string_view signature) const {
-  // cpp-jwt's decoder passes over wrong characters, and aborts at those outside ASCII.
+  // cpp-jwt's decoder skips invalid characters, and aborts on non-ASCII characters.
   const std::optional<std::string> decoded = from_base64url(signature);
   if (!decoded) return false;
   if (algorithm_->verify == nullptr) {

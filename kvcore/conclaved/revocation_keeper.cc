@@ -37,7 +37,7 @@ RevocationKeeper::RevocationKeeper(Config& config, Log& log)
 
 Result<void> RevocationKeeper::load() {
   std::error_code unknown;
-  // The node reports a data directory that cannot be used.
+  // Ignore the error here, because the node reports an unusable data directory.
   if (!is_proxy_ && std::filesystem::exists(kept_path_, unknown)) {
     const Result<std::string> text = read_file(kept_path_);
     if (!text) return text.error();
@@ -174,7 +174,7 @@ void RevocationKeeper::describe(std::vector<std::string> own_certificates,
     if (!trouble.empty()) status.add_warnings((is_proxy_ ? "on the proxy, " : "") + trouble);
   }
   const tls::RevocationList::Entries& entries = (is_proxy_ ? *enforced : saved_).entries();
-  // In a proxy, the response has the report of the member behind it.
+  // In a proxy, `status` already contains the upstream member's report.
   const auto behind = api::revocation_report_of(status);
   if (behind && checks_clients_ &&
       !tls::RevocationList(behind->entries).missing_from(*enforced).empty()) {

@@ -44,8 +44,8 @@ Result<void> Writer::add(std::string_view key, std::string_view value) {
   return written;
 }
 
-// A leaf takes further pages until at most an eighth of it is unused, since etcd's quota counts the
-// whole file. With a page each, values of 2 KiB would double it.
+// A leaf grows by further pages until at most an eighth is unused, since etcd's quota counts the
+// whole file. With one page per leaf, values of 2 KiB would double the file's size.
 void Writer::add_item(std::string_view key, std::string_view value) {
   const std::uint64_t used = kHeaderBytes + leaf_items_.size() * kElementBytes + leaf_bytes_.size();
   const std::uint64_t capacity = in_whole_pages(used);
@@ -74,7 +74,7 @@ Result<Layout> Writer::finish() {
   return Layout{.page_bytes = kWrittenPageBytes, .root = root, .page_count = page_count_};
 }
 
-// Returns the root.
+// Finishes the tree, and returns the number of its root page.
 std::uint64_t Writer::end_tree() {
   write_leaf();
   std::size_t level = 0;
@@ -103,7 +103,7 @@ void Writer::write_leaf() {
   leaf_bytes_.clear();
 }
 
-// Keeps kChildrenMin children back, so that the level's last branch page has enough of them.
+// Holds back kChildrenMin children, so that the level's last branch page has enough children.
 void Writer::add_child(std::size_t level, Child child) {
   if (level == branches_.size()) branches_.emplace_back();
   std::vector<Child>& children = branches_[level];

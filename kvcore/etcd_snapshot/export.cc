@@ -23,7 +23,7 @@ Result<bolt::Layout> write_database(const SnapshotFeed& feed, bolt::Writer write
   replica::SnapshotReader reader(&visitor);
   if (Result<void> fed = feed(reader); !fed) return fed.error();
   state.head = reader.head().value();
-  // etcd derives its revision from these values. If all are too low, an empty record raises it.
+  // etcd derives its revision from these values. If all are too low, add an empty record.
   const std::int64_t revision = state.head.revision();
   if (revision >
       std::max({std::int64_t{1}, history.last_revision(), state.head.compact_revision()})) {

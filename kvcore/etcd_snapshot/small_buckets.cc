@@ -76,7 +76,7 @@ Result<void> check_storage_version(const SmallBuckets& buckets) {
                                   ", which this program does not know: use a later release"};
 }
 
-// An unfinished compaction counts too. Our server then removes the remaining records.
+// An unfinished compaction counts as done. Conclave later removes the remaining records.
 Result<void> import_revisions(const SmallBuckets& buckets, std::int64_t last_revision,
                               SnapshotHead& head) {
   std::int64_t compacted = -1;
@@ -158,7 +158,7 @@ void import_permissions(const StoredRole& stored, auth::RoleRecord& role,
       has_void = true;
       continue;
     }
-    // etcd may store a range again at each grant, and gives the permissions of all copies.
+    // etcd may store a range again at each grant, and the role has the permissions of all copies.
     Permission*& kept = by_range[{given.key(), given.range_end()}];
     if (kept == nullptr) {
       kept = role.add_permissions();
@@ -237,8 +237,8 @@ Result<void> export_alarms(const SnapshotHead& head, SmallBuckets& buckets) {
   return {};
 }
 
-// Omits each lease's remaining time. An etcd without lease checkpoints would grant only that much
-// at each renewal, although it promises the whole TTL.
+// Omits each lease's remaining time. An etcd without lease checkpoints would grant only the
+// remaining time at each renewal, although it promises the whole TTL.
 void export_leases(const SnapshotState& state, SmallBuckets& buckets) {
   for (const lease::Record& record : state.leases) {
     StoredLease stored;
@@ -286,8 +286,8 @@ Result<SnapshotState> state_of(const SmallBuckets& buckets, std::int64_t last_re
   nobody.raise_level(kStatedLevel);
   head.set_membership(nobody.encode());
   head.set_version(format_version(kStatedLevel));
-  // The log continues at etcd's index. An auth token contains the index of its login. If that were
-  // ahead of the log, a member would wait for it instead of telling the client to log in again.
+  // The log continues at etcd's index. An auth token contains the index of its login. If that index
+  // were ahead of the log, a member would wait instead of telling the client to log in again.
   const Result<std::uint64_t> index = counter_named(buckets, "meta", "consistent_index");
   if (!index) return index.error();
   head.mutable_place()->set_index(*index);

@@ -14,8 +14,8 @@
 namespace conclave::lmdb {
 
 // LMDB maps the file, so a read beyond its end would kill the process. A file may lack its last
-// pages because they are unused, or because it was truncated. So this extends a short file: LMDB
-// then reads zeros there, which are neither a valid tree nor a valid value.
+// pages because they are unused, or because it was truncated. So this function extends a short
+// file. LMDB then reads zeros, which are neither a valid tree nor a valid value.
 Result<void> Environment::open(std::uint64_t map_bytes) {
   path = directory + std::string(kDataFile);
   if (::access(path.c_str(), F_OK) != 0) {
@@ -26,7 +26,7 @@ Result<void> Environment::open(std::uint64_t map_bytes) {
   remove_file(directory + std::string(kNewFile));
   struct stat file {};
   if (::stat(path.c_str(), &file) != 0) return system_error("cannot stat", path);
-  // LMDB would take an empty file for a new one.
+  // LMDB would treat an empty file as a new database.
   if (file.st_size == 0) return Error{Errc::corrupt, path + " is empty"};
   map_bytes = std::max(map_bytes, 2 * static_cast<std::uint64_t>(file.st_size));
   if (Result<void> checked = check_pages(path); !checked) return checked;
@@ -98,7 +98,7 @@ Result<void> Environment::read_all() {
 }
 
 Result<void> Environment::put(MDB_txn* transaction, MDB_cursor* records, const mvcc::Write& write) {
-  // With a longer key, LMDB's own calls would cut it off or fail an assertion.
+  // LMDB would truncate a longer key, or fail an assertion.
   if (write.key.empty() || write.key.size() > kKeyBytesMax) {
     return error_of(formatted("a key of {} bytes", write.key.size()), MDB_BAD_VALSIZE);
   }

@@ -27,7 +27,7 @@ bool CatchUpBarrier::holds(CoreQueue::Submission& submission) {
 
 void CatchUpBarrier::read_ended(const api::Outcome& outcome) {
   is_reading_ = false;
-  // The alarm CORRUPT refuses all reads, and clearing it takes a write, so let writes pass.
+  // Under the alarm CORRUPT all reads fail, and only a write clears it, so let writes pass.
   if (outcome || outcome == api::Refusal::corrupt) is_raised_ = false;
   for (Held& held : std::exchange(held_, {})) {
     // If the accounts have changed, the call's certificate may have been revoked. Nothing was

@@ -10,9 +10,9 @@
 namespace conclave::server {
 
 // Delays writes from clients with a certificate while this member may have missed a revocation,
-// which is after its start and after a partition. No other member could refuse such a write,
-// because a log entry names only the user and not the certificate. The writes continue once a
-// linearizable read has shown that this member has caught up.
+// which is after its start and after a partition. No other member could refuse a write with a
+// revoked certificate, because a log entry names only the user and not the certificate. The writes
+// continue once a linearizable read has shown that this member has caught up.
 //
 // Use this class only on the thread that drives the replica.
 class CatchUpBarrier {

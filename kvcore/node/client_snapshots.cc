@@ -9,7 +9,7 @@
 
 namespace conclave::server {
 
-// Reads the pieces of one snapshot in the background, and ends them with the seal.
+// Reads a snapshot's chunks in the background, and appends the trailer from snapshot_seal.h.
 class ClientSnapshots::Pieces final : public SnapshotPieces,
                                       public std::enable_shared_from_this<Pieces> {
  public:

@@ -79,8 +79,8 @@ Result<void> check_no_former_log(const NodeOptions& options, const DataDirectory
 Result<void> check_member_texts(const NodeOptions& options);
 
 // Fails with Errc::refused if --initial-cluster names several members, but the data belong to a
-// cluster that has always had one. Otherwise members that were first started or restored without
-// that flag would each serve as a separate cluster.
+// cluster that has always had one member. Otherwise members that were first started or restored
+// without that flag would each serve as a separate cluster.
 Result<void> check_not_alone(const NodeOptions& options, const replica::Membership& members);
 
 }  // namespace conclave::server

@@ -37,7 +37,7 @@ Result<void> restart_log(OpenedMember& member, raft::LogPosition position) {
   return {};
 }
 
-// A null batch needs no commit.
+// Commits and syncs the batch. A null batch means that there is nothing to commit.
 Result<void> commit_durably(const Result<std::shared_ptr<const mvcc::Batch>>& batch,
                             mvcc::Storage& store) {
   if (!batch) return batch.error();
@@ -52,8 +52,8 @@ bool changes_members_after(raft::Index index, const std::vector<raft::Entry>& en
   });
 }
 
-// Whether this start has to carry out --force-new-cluster. It is carried out only once while the
-// option is set: the next start must not give up members that were added afterwards.
+// Whether this start has to carry out --force-new-cluster. The option acts only once, even if it
+// stays set. Otherwise the next start would remove the members that were added since.
 Result<bool> is_to_be_forced(const NodeOptions& options, const DataDirectory& directory) {
   if (!options.force_new_cluster) {
     const Result<void> unmarked = directory.clear(Mark::alone);
@@ -72,8 +72,9 @@ Result<bool> is_to_be_forced(const NodeOptions& options, const DataDirectory& di
 }
 
 // The revision can be slightly ahead of the clock, for example after a restore on a host with a
-// fast clock. The fixed bump would then put fencing tokens twelve days ahead, above those of the
-// next restore. So bump by one minute, which still covers 60 million writes of the lost members.
+// fast clock. The fixed bump would then put fencing tokens twelve days ahead, above the next
+// restore's tokens. So bump by one minute, which still covers 60 million writes of the lost
+// members.
 std::int64_t bump_for_force(const NodeOptions& options, std::int64_t revision) {
   using namespace std::chrono_literals;
   const auto now = std::chrono::system_clock::now();
@@ -164,7 +165,7 @@ Result<OpenedMember> Start::run() {
   return std::move(member_);
 }
 
-// The file `member` and the log both have the identity.
+// The member's identity is stored twice: in the file `member` and in the log's metadata.
 Result<void> Start::read_identity() {
   const Result<std::optional<std::string>> file = directory_.read_member();
   if (!file && file.error().code != Errc::corrupt) return file.error();
@@ -234,8 +235,8 @@ Result<void> Start::open_all() {
   return check_not_alone(options_, member_.replica->state().membership());
 }
 
-// Opens the store and the log, and checks that they match. If either is missing, it is created only
-// once it is certain that it was not lost.
+// Opens the store and the log, and checks that they match. A missing store or log is created only
+// after ruling out that it existed and was lost.
 Result<void> Start::open_parts() {
   const auto resumed = directory_.resume_installation();
   if (!resumed) return resumed.error();
@@ -320,7 +321,7 @@ Result<void> Start::begin_without_log(const replica::FoundParts& parts) {
         "its log and the file member, or a restore into it did not finish. Put them back; or "
         "empty the directory, and restore a snapshot or add the member to its cluster anew");
   }
-  // Remains of the log give a more exact error, and would also prevent creating a new log.
+  // Leftover log files give a more exact error, and would also prevent creating a new log.
   wal::PosixDisk disk;
   const Result<wal::Recovery> rest = wal::read_log(disk, directory_.log(), std::nullopt);
   if (!rest && rest.error().code == Errc::corrupt) return rest.error();
@@ -429,8 +430,9 @@ void Start::note_given_up(const replica::Membership& before) {
          "its data. Never start one of them with its old data again, and remove the flag");
 }
 
-// A copy of the directory has the mark `alone` too, so it would ignore --force-new-cluster and run
-// as the real member. To detect a copy, the mark records that the peer URL once pointed here.
+// A copy of the directory also has the marker file `alone`, so the copy would ignore
+// --force-new-cluster and run as the real member. To detect a copy, the marker records that the
+// peer URL once pointed here.
 Result<void> Start::notice_copy() {
   constexpr std::uint64_t kWasAtItsAddress = 2;
   if (!options_.force_new_cluster || is_forced_) return {};
@@ -464,11 +466,11 @@ raft::Entry Start::forcing_entry(const StateMachine& state, raft::LogPosition la
       choose_peer_urls(options_, stored != nullptr ? *stored : self));
 }
 
-// The entry goes into the log first, so that a store that is rebuilt from the log has it too.
+// The entry goes into the log first, so that a store rebuilt from the log includes the entry.
 Result<void> Start::force() {
   const Result<replica::Membership> before = StateMachine::stored_membership(*member_.store);
   if (!before) return before.error();
-  // An orchestrator passes the flag to all members, including those that have no data.
+  // An orchestrator passes --force-new-cluster to all members, even to members without data.
   if (member_.repairs && !(options_.is_state_auto && before->empty())) {
     return Error{Errc::refused,
                  "--force-new-cluster: this member was damaged and does not have all data again; "
@@ -483,7 +485,7 @@ Result<void> Start::force() {
   wal::Recovered& log = member_.recovered;
   StateMachine state(*member_.store);
   if (Result<void> loaded = state.load(); !loaded) return loaded;
-  // The entries that only the log has may change the revision, and this member's address.
+  // Log entries that the store lacks may change the revision, and this member's address.
   if (auto applied = replica::apply_log(state, log.entries, log.log->last_index()); !applied) {
     return applied;
   }
@@ -491,7 +493,7 @@ Result<void> Start::force() {
   const raft::Entry entry =
       forcing_entry(state, {std::max(last_term, log.hard_state.term), log.log->last_index()});
   log.entries.push_back(entry);
-  // The batch is made first: an entry that cannot be applied must not get into the log.
+  // Build the batch first, because an entry that cannot be applied must not get into the log.
   const auto batch = replica::apply_force_new_cluster(*member_.store, log.entries);
   if (!batch) return batch.error();
   note_given_up(state.membership());
@@ -502,7 +504,8 @@ Result<void> Start::force() {
   return directory_.mark_alone();
 }
 
-// Continues from the store alone. The new log comes last, so after a crash it still counts as lost.
+// Forces a new cluster from the store alone. The new log is created last, so after a crash the log
+// still counts as lost.
 Result<void> Start::force_without_log() {
   StateMachine before(*member_.store);
   if (Result<void> loaded = before.load(); !loaded) return loaded;
@@ -521,7 +524,7 @@ Result<void> Start::force_without_log() {
 // This reads the whole store, and so also finds damage.
 Result<void> Start::make_replica() {
   replica::Options settings = replica_options(options_, member_.identity);
-  // The incarnation tells this run's requests from those of earlier runs that are still in the log.
+  // The incarnation distinguishes this run's requests from earlier runs' requests in the log.
   settings.incarnation = random_seed();
   settings.repairs = member_.repairs;
   wal::Recovered& log = member_.recovered;
@@ -623,7 +626,7 @@ Result<void> Start::recover_again_if_refused() {
   return repair({Errc::corrupt, "the cluster knows this member by an earlier data directory"});
 }
 
-// A member that waits for its first snapshot knows the others only from their description.
+// A member that awaits its first snapshot learns of its peers only from their ClusterDescription.
 Result<void> Start::find_others() {
   const bool waits = member_.replica->state().membership().empty();
   if (!waits || !member_.others.empty() || options_.listen_peer_urls.empty()) return {};

@@ -76,8 +76,8 @@ Result<ClusterDescription> ask_with_retries(const NodeOptions& options,
   }
 }
 
-// A start cleans up the directory before it locks the store and the log. If another process uses
-// the directory, that would delete a snapshot that it is receiving. So check the locks first.
+// A start cleans up the directory before it locks the store and the log. The cleanup could delete a
+// snapshot that another process is receiving there. So check the locks first.
 Result<void> check_not_in_use(const DataDirectory& directory) {
   for (const std::string& part : {directory.store(), directory.log()}) {
     const auto lock = wal::PosixDisk().lock_directory(part);

@@ -15,17 +15,17 @@
 namespace conclave::server {
 namespace {
 
-// In the cluster state `new`, a silent peer only delays the founding, so its timeout is short.
+// With --initial-cluster-state=new, a silent peer only delays the start, so its timeout is short.
 constexpr std::chrono::seconds kSurveyTimeoutForNew{1};
 constexpr std::chrono::seconds kSurveyTimeoutForAuto{3};
-// The pause between two rounds of questions grows by one step with each round.
+// The pause between two polls of the peers grows by this much with each poll.
 constexpr std::chrono::milliseconds kSurveyPauseStep{20};
 constexpr int kSurveyPauseStepsMax = 50;
-// At most this many different failures of questions are logged.
+// At most this many distinct errors from polling the peers are logged.
 constexpr std::size_t kSurveyFailuresMax = 32;
 
-// Gives the description of an empty member. The transport refuses all links, since the member has
-// no identity yet, so no other event comes.
+// Describes a member without data to its peers. No other event occurs, because the transport
+// refuses all links while the member has no identity.
 class EmptyMemberEvents final : public transport::Events {
  public:
   explicit EmptyMemberEvents(const replica::EmptyMember& member)
@@ -114,7 +114,7 @@ Result<replica::EmptyStart> PeerSurvey::run(const transport::Options& links) {
 }
 
 Result<void> PeerSurvey::ask() {
-  // With `new`, a member founds a cluster if its peers are silent. So keep each peer's last
+  // In the state `new`, a member founds a cluster if its peers are silent. So keep each peer's last
   // response. Otherwise a restart of the peer that has the data could lead to a second cluster.
   if (options_.is_state_auto) {
     for (replica::ListedPeer& peer : peers_) peer.answer.reset();

@@ -11,7 +11,7 @@
 namespace conclave::server {
 
 // Decides whether a member with an empty data directory founds the cluster or recovers. It polls
-// the other initial members until replica::decide_empty_start() has a response. While it waits, it
+// the other initial members until replica::decide_empty_start() has decided. While it waits, it
 // answers its peers' polls on the ports in `links`, which must have no identity. It closes those
 // ports before it returns.
 //

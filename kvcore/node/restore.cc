@@ -86,7 +86,7 @@ Result<void> make_log(const DataDirectory& directory, const Identity& identity,
 
 // Members that were restored from different bytes, or with a different bump, must not form one
 // cluster, since their states differ. And clients must not mistake the new cluster for the saved
-// one. So all of this becomes part of the cluster's id.
+// one. So the snapshot's checksum and the bump go into the cluster's id.
 std::string token_of(const std::string& token, const replica::SnapshotReader& reader,
                      std::int64_t revision_bump) {
   return formatted("{} restored {} {}", token, hex(reader.checksum()), revision_bump);
@@ -100,10 +100,10 @@ Result<SnapshotSummary> restore_into(const DataDirectory& directory, SnapshotInp
   BatchedCommits commits(**store);
   replica::SnapshotReader reader(&commits);
   if (Result<void> read = input.feed(reader, "restoring"); !read) return read.error();
-  // A file without a head fails in finish().
+  // If the snapshot has no head frame, finish() reports the error later.
   const std::int64_t saved = reader.head() ? reader.head()->revision() : 0;
   const auto [revision_bump, dating] = bump_for(saved, first);
-  // Two restores must be different clusters even if the clock does not decide their bump.
+  // Two restores must get different cluster ids, even if both raise the revision by a fixed amount.
   if (first.time != Time())
     options.cluster_token += formatted(" at {}", microseconds_of(first.time));
   options.cluster_token = token_of(options.cluster_token, reader, revision_bump);
@@ -222,7 +222,7 @@ Result<SnapshotSummary> restore_snapshot(const std::string& file, const NodeOpti
   std::vector<fs::path> missing = missing_on_the_way(options.wal_dir);
   for (fs::path& each : missing_on_the_way(options.data_dir)) missing.push_back(std::move(each));
   if (Result<void> made = directory.make(); !made) return made.error();
-  // Two restores could both find it empty, and the one that fails would remove the other's files.
+  // Without the lock, two restores could share the directory, and a failure would delete both.
   const auto lock = wal::PosixDisk().lock_directory(options.data_dir);
   if (!lock) return Error{Errc::refused, lock.error().message};
   if (!entries_of(options.data_dir, error).empty() || error) {

@@ -49,8 +49,8 @@ class WatchSinks::Stream final : public WatchStream {
 
 std::unique_ptr<WatchStream> WatchSinks::open(std::shared_ptr<WatchSink> sink) {
   const watch::StreamId id = next_id_++;
-  // Refused while the node is ending, since a client that keeps opening streams could otherwise
-  // prevent the end.
+  // A stopping node refuses new streams, since a client that keeps opening streams could otherwise
+  // keep the node from stopping.
   const bool posted = !queue_.is_ending() && queue_.post([this, id, sink] {
     if (is_stopped_) return sink->close(api::Refusal::stopped);
     if (auto serves = replica_.check_serves_watches(); !serves) return sink->close(serves.error());

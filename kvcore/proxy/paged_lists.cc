@@ -136,7 +136,7 @@ void PagedLists::go_on() {
     const auto found = lists_.find(id);
     if (found == lists_.end()) continue;
     List& list = found->second;
-    // Short lists wait neither for memory nor for the pages of long ones.
+    // Short lists wait neither for memory nor for the pages of long lists.
     const bool is_short = list.bytes + list.expected_bytes < kListPageBytes / 8;
     const bool has_turn = bytes_under_way(list) <= kListPageBytes;
     if (is_short || (has_turn && list.room->ask() == api::ResponseRoom::Verdict::go)) {

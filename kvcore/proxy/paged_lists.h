@@ -20,8 +20,9 @@ namespace conclave::proxy {
 // client's response has memory to grow.
 //
 // A sorted or filtered range that exceeds one page is read in a single request, because only the
-// store can sort and filter. So is a range whose revision is compacted between two pages. Only one
-// large read of this kind runs at a time. Use this class only in the executor's tasks.
+// store can sort and filter. A range whose revision is compacted between two pages is also read in
+// a single request. Only one such large read runs at a time. Use this class only in the executor's
+// tasks.
 class PagedLists {
  public:
   using Done = std::function<void(api::Outcome)>;

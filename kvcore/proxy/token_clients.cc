@@ -37,7 +37,7 @@ bool TokenClients::was_used_lately(const std::string& token) const {
 
 void TokenClients::drop_idle() {
   const Instant now = upstream_.executor.now();
-  // Anybody can invent tokens, and each gets a TokenClient. So if many exist, drop all idle ones.
+  // Anybody can invent tokens, and each gets a TokenClient. So if many exist, drop idle clients.
   const Duration timeout = clients_.size() > kIdleTokensMax ? Duration() : kTokenIdleTimeout;
   std::erase_if(clients_, [now, timeout](const auto& entry) {
     const std::shared_ptr<TokenClient>& each = entry.second;

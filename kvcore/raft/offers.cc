@@ -12,7 +12,7 @@ bool Node::any_two_are_quorum() const {
 }
 
 // Whether this leader and the follower are a quorum for everything in the log, now and later.
-// Whether the follower has its vote is in Message::wants_offers.
+// Message::wants_offers says separately whether the follower may vote.
 bool Node::is_quorum_with(NodeId follower) const {
   const bool is_config_final = pending_config_index_ <= log_.applied();
   return any_two_are_quorum() && is_config_final && votes() && config_.is_voter(follower) &&

@@ -21,7 +21,7 @@ using Path = std::vector<X509*>;  // from the certificate in question to the tru
 
 // Excludes MD5, SHA-1, and RSA below 1024 bits.
 constexpr int kSecurityBitsMin = 80;
-// Limits on the work that a stranger can cause, as in Go.
+// These limits bound the work that an untrusted peer can cause, as in Go.
 constexpr int kKeyBitsMax = 8192;
 constexpr int kIssuersTriedMax = 100;
 
@@ -41,7 +41,7 @@ bool has_unknown_critical_extension(const X509* certificate) {
   return false;
 }
 
-// Checks what every certificate of a path needs, the trusted one included.
+// Makes the checks that apply to every certificate of a path, including the trusted certificate.
 int check_certificate(X509* certificate, bool is_trusted, Purpose purpose, std::time_t now) {
   const bool is_malformed = (X509_get_extension_flags(certificate) & EXFLAG_INVALID) != 0;
   const EVP_PKEY* key = X509_get0_pubkey(certificate);
@@ -60,12 +60,12 @@ int check_certificate(X509* certificate, bool is_trusted, Purpose purpose, std::
                                                                   : X509_V_ERR_INVALID_PURPOSE;
 }
 
-// Checks that path[at] has signed the certificate before it, and may vouch for all before it.
+// Checks that path[at] signed path[at - 1], and may act as a CA for all earlier certificates.
 int check_issuer(const Path& path, std::size_t at) {
   X509* issuer = path[at];
   // An issuer without basic constraints is accepted only if the operator lists it as trusted. It
   // must also be of version 1, which has no extensions, or otherwise claim to sign certificates.
-  // Without that, a client whose own certificate is trusted could issue one for any user.
+  // Otherwise a client whose own certificate is trusted could issue certificates for any user.
   const bool is_old_root = at + 1 == path.size() && (X509_get_version(issuer) < X509_VERSION_3 ||
                                                      X509_check_ca(issuer) != 0);
   if (!is_old_root && (X509_get_extension_flags(issuer) & EXFLAG_CA) == 0) {
@@ -122,7 +122,7 @@ ChainVerdict verify_path(const Path& path, Purpose purpose, std::time_t now) {
   return {X509_V_OK, valid_until};
 }
 
-// Tries every path whose names fit, until one is valid.
+// Tries every certificate path whose subject and issuer names match, until a path is valid.
 struct PathSearch {
   const Chain& shown;
   const Chain& trusted;

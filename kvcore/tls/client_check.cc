@@ -71,7 +71,7 @@ bool lacks_certificate() {
   return ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE;
 }
 
-// Gets every message of a connection. A handshake that fails ends with an alert.
+// Called for every TLS message of a connection, to see the alert that ends a failed handshake.
 void report_refusal(int is_sent, int, int kind, const void*, std::size_t, SSL* ssl,
                     void* argument) {
   if (is_sent == 0 || kind != SSL3_RT_ALERT) return;
@@ -101,7 +101,7 @@ int verify_client(X509_STORE_CTX* handshake, void* argument) {
   const ChainVerdict verdict = check.rules.judge(shown, Purpose::client, std::time(nullptr));
   X509_STORE_CTX_set_error(handshake, verdict.fault);
   if (verdict.fault != X509_V_OK) {
-    // A current gRPC makes the connection on a thread of its own, outside of the CallerScope.
+    // Recent gRPC versions create the connection on another thread, outside of the CallerScope.
     if (caller_of(ssl) == nullptr) attach_caller(ssl, caller_slot(), "a caller");
     caller_of(ssl)->refused_certificate = check.rules.explain(shown, verdict.fault);
     return 0;
@@ -125,8 +125,8 @@ SSL_TICKET_RETURN verify_ticket(SSL*, SSL_SESSION* session, const unsigned char*
   return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
 }
 
-// A current gRPC replaces verify_client() with a callback of its own after it has made the context.
-// So the first handshake puts ours back, and the others wait until that is done.
+// Recent gRPC versions replace verify_client() with their own callback after creating the context.
+// So the first handshake restores verify_client(), and other handshakes wait until it is restored.
 int restore_check(SSL* ssl, int*, void* argument) {
   std::call_once(static_cast<ClientCheck*>(argument)->is_restored, SSL_CTX_set_cert_verify_callback,
                  SSL_get_SSL_CTX(ssl), verify_client, argument);
@@ -141,7 +141,7 @@ void attach_check(SSL_CTX* context, int slot, std::unique_ptr<ClientCheck> check
     SSL_CTX_set_msg_callback_arg(context, check.get());
   }
   SSL_CTX_set_session_ticket_cb(context, nullptr, verify_ticket, nullptr);
-  // Sessions that are resumed by their id would not pass verify_ticket().
+  // Disable resumption by session id, which would bypass verify_ticket().
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   const int kept = SSL_CTX_set_ex_data(context, slot, check.release());
   CONCLAVE_CHECK(kept == 1, "OpenSSL keeps no data for a context");

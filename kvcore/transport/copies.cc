@@ -12,7 +12,7 @@ Copies::Verdict Copies::judge(const LinkEnd& caller, std::span<const LinkEnd> op
     const std::uint64_t first_call = first_calls_.try_emplace(caller.run, now).first->second;
     return has_echoed(first_call) ? Verdict::copy : Verdict::other_process;
   }
-  // Behind NAT, the peer itself calls from another host than the one that is dialled.
+  // Behind NAT, even the real peer calls from a different host than this member dials.
   const bool is_second = any([&](const LinkEnd& end) {
     return !end.is_dialled && end.lane == caller.lane && end.host != caller.host;
   });

@@ -9,7 +9,7 @@
 namespace conclave::transport {
 namespace {
 
-// An incoming unary call whose request is not decoded yet. gRPC's operations own it.
+// An incoming unary call whose request is not decoded yet. Pending gRPC operations own it.
 class RawCall final : public std::enable_shared_from_this<RawCall> {
  public:
   enum class Method { describe, fetch_snapshot };

@@ -66,7 +66,7 @@ std::shared_ptr<const LongRevisions::Responses> LongRevisions::step(const Wanted
   return responses;
 }
 
-// Keeps charging the current room while the response may grow there; otherwise tries `room`.
+// Charges the response to its current ResponseRoom while it may grow there; otherwise tries `room`.
 bool LongRevisions::find_room(const Job& job, const std::shared_ptr<api::ResponseRoom>& room) {
   using Verdict = api::ResponseRoom::Verdict;
   if (job.measuring || (room_ != nullptr && room_->ask() == Verdict::go)) return true;
@@ -166,8 +166,8 @@ void LongRevisions::tick(Instant now) {
   if (!std::exchange(fetched_.was_taken, false)) fetched_.fragments.clear();
 }
 
-// Makes one step for a watcher whose next revision is long, and sends it if it is complete. Returns
-// false if the watcher has to wait for memory.
+// Makes one step for a watcher whose next revision is very large, and sends the response once it is
+// complete. Returns false if the watcher has to wait for memory.
 bool Streams::take_long(Round& round, mvcc::WatcherId id, std::int64_t revision) {
   Watcher& watcher = watchers_.at(id);
   const std::int64_t watch_id = watcher.watch_id;

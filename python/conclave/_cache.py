@@ -26,7 +26,7 @@ _MASK = 15
 _RETRY_PAUSE_S = 1.0
 _REFUSAL_PAUSE_MAX_S = 30.0
 _CATCH_UP_MAX_S = 1.5
-_OUTAGE_MEMORY_S = 1  # how long a forked process trusts that its parent's outage still lasts
+_OUTAGE_MEMORY_S = 1  # how long a fork assumes that an outage seen by its parent continues
 _forked_at = -math.inf
 
 
@@ -146,17 +146,17 @@ class _Goal:
 class _Follower:
     """A thread that keeps one request waiting, so that the child sends each change at once.
 
-    It asks again only when it has applied an answer, so changes cannot pile up in the pipe.
+    The thread applies each response before it asks again, so changes cannot pile up in the pipe.
     """
 
     def __init__(self, link: Link, keys: Message, view: View, goal: _Goal, persists: bool) -> None:
         self.link = link
-        self._persists = persists  # through an outage, even if it has never read the keys
+        self._persists = persists  # retry through an outage, even before the first read
         self.pid = os.getpid()
         self.view = view
         self.error: Error | None = None  # of the latest request
-        self.changed = Flag()  # Take it before you read the view. It is replaced, and then set.
-        self.answered = self.changed  # for the first time in this process, or with an error
+        self.changed = Flag()  # Get this flag before reading the view. Each change has a new flag.
+        self.answered = self.changed  # set at the first response or error in this process
         self.goal = goal  # the latest write of this process to the keys
         self._probe: Ticket | None = None
         self.name = os.urandom(16).hex()
@@ -183,7 +183,7 @@ class _Follower:
         return self.error is not None and not self.view._version and not awaits_cluster
 
     def waits(self) -> Iterator[tuple[Flag, float | None]]:
-        """What a read has to wait for, and for how long, to be as new as this process knows."""
+        """Yields the flags and timeouts that a read must wait on to see this process's writes."""
         goal = self.goal  # A later write must not prolong the wait.
         while True:
             changed = self.changed
@@ -225,7 +225,7 @@ class _Follower:
                 self._closed.wait(pause_s)
                 if not isinstance(error, Unavailable):
                     pause_s = min(2 * pause_s, _REFUSAL_PAUSE_MAX_S)
-        self.close()  # A request that has crossed close() has opened the cache again.
+        self.close()  # A request that raced with close() has reopened the cache.
 
     def _next_answer(self) -> Message:
         request: Message = {**self._request, "seen": self.view._version}

@@ -51,7 +51,7 @@ def fork_lock() -> threading.RLock:
 
 
 def may_wait() -> bool:
-    """False where no answer can arrive.
+    """Returns False if the caller must not wait, because no response could arrive.
 
     Python closes abandoned generators at its exit, when our threads have been stopped, and in a
     garbage collection, which can happen on one of those threads.
@@ -78,7 +78,7 @@ class _OwnPopen(subprocess.Popen[bytes]):
 
 
 class Ticket:
-    """A request: its answer and, if it asks for a hold, what becomes of that hold."""
+    """Tracks one request, its response, and the state of any hold that the request acquires."""
 
     def __init__(self, child: Child, number: int) -> None:
         self.child = child
@@ -88,18 +88,18 @@ class Ticket:
         self.over = Flag(child.catch_up)
         self.lost = Flag(child.catch_up)
         self.subject = ""  # "the lock deploy"
-        self.owner: object = None  # It stays alive for as long as the request waits or holds.
+        self.owner: object = None  # kept alive while the request is pending or its hold lasts
         self.loss = ""
         self.is_released = False
         self.is_task = False
         self.levels: set[object] = set()  # of a reentrant lock
         self.if_abandoned: tuple[str, ...] = ()  # the outcome and the reason of its release
-        self.ends: Ticket | None = None  # of a release
+        self.ends: Ticket | None = None  # for a release: the ticket that is being released
         # A registration's callback. It gets the new state, or None if the child has exited.
         self.on_state: Callable[[Message | None], None] | None = None
         # For a member of a shard group: maps (number, fence, key) to whether to release that shard.
         self.shards: dict[tuple[int, int, str], bool] = {}
-        self.on_change: Callable[[], None] = lambda: None  # also for the answer and the loss
+        self.on_change: Callable[[], None] = lambda: None  # also called on a response or a loss
         self.kill_subprocesses: Callable[[], bool] = lambda: False  # says whether there were any
         self.is_interrupted = False  # The loss has terminated a subprocess.
 
@@ -160,8 +160,8 @@ class Child:
         # By view name: the data that the next child needs in an outage, and the number of users.
         self.copies: dict[str, Message] = {}
         self.view_users: dict[str, int] = {}
-        self.copied_views: set[str] = set()  # those of which this child sends copies
-        self.view_requests: dict[Ticket, object] = {}  # the open ones, each with its viewer
+        self.copied_views: set[str] = set()  # the views that this child sends copies of
+        self.view_requests: dict[Ticket, object] = {}  # maps each open request to its viewer
 
         self._fds: dict[int, os.stat_result] = {}
         try:
@@ -214,7 +214,7 @@ class Child:
         return ends
 
     def _own(self, fd: int) -> int:
-        """A daemon closes all descriptors, and its own files then get the same numbers."""
+        """Checks that `fd` is still our pipe. A daemon may have closed and reused the number."""
         if (pipe := self._fds.get(fd)) and os.path.samestat(os.fstat(fd), pipe):
             return fd
         raise OSError("this program has closed the pipes to the child")
@@ -241,7 +241,7 @@ class Child:
         return self._ended is None
 
     def disown(self) -> None:
-        """In a forked process. The child and its holds remain those of the parent."""
+        """Called after a fork. The child process and its holds still belong to the parent."""
         self._process.returncode = 0
         self._close_pipes()
         self._registrations.clear()
@@ -374,7 +374,7 @@ class Child:
                     ticket.on_state(None)
 
     def _put_tasks_back(self) -> None:
-        """The child takes the bare end of its input for a death, which uses an attempt."""
+        """Releases explicitly, because the child treats a bare EOF as a crash of this process."""
         self.send(self.ticket(), _SPARE_SUBPROCESSES)
         self._take_requests()
         for ticket in (*self._holds.values(), *self._unanswered.values()):
@@ -480,7 +480,7 @@ class Child:
         return count
 
     def _may_write(self) -> bool:
-        """A program that we refuse must not have carried out a request."""
+        """Sends nothing before the greeting, so that an incompatible child runs no request."""
         return self._has_greeted and bool(self._unsent)
 
     def _write(self) -> None:
@@ -543,7 +543,7 @@ class Child:
         if self._has_greeted or status < 0:
             how = f"was killed by signal {-status}" if status < 0 else f"exited with {status}"
             return "child_ended", f"the child process conclave {how}" + (said and f": {said}")
-        if "ulimit -" in said:  # It lacks threads or descriptors, and names the limit.
+        if "ulimit -" in said:  # The child has run out of threads or descriptors.
             return "unavailable", said
         if status not in (1, _USAGE_STATUS):
             return "program", f"{self._program} does not start: {said}"
@@ -558,7 +558,7 @@ class Child:
 
 
 def _reap_at_end_of_worker() -> None:
-    """A child that outlives a worker of multiprocessing stays a zombie where there is no init."""
+    """Without an init process, a child that outlives a multiprocessing worker stays a zombie."""
 
     def close_idle_children() -> None:
         _spare_subprocesses()
@@ -576,7 +576,7 @@ def _reap_at_end_of_worker() -> None:
 
 @atexit.register
 def _spare_subprocesses() -> None:
-    """A program that exits in order may have left a daemon behind on purpose."""
+    """Spares subprocesses at a normal exit, as the program may have started a daemon on purpose."""
     for child in _children.copy():
         if child._holds:
             child.send(child.ticket(), _SPARE_SUBPROCESSES)

@@ -36,7 +36,7 @@ class Unavailable(Error, ConnectionError):
 
 
 class UnknownOutcome(Error):
-    """A write got no answer. It may have been carried out, so read before you write again."""
+    """A write got no response, but may have been applied. So read before you write again."""
 
     retry_advice = "may_have_written"
 
@@ -81,7 +81,7 @@ class Closed(Error):
 
 
 def is_stop(error: BaseException | None) -> bool:
-    """Whether it is Stopped, or a group of nothing else, as an asyncio.TaskGroup raises."""
+    """Whether `error` is Stopped, or an exception group that contains only Stopped."""
     if isinstance(error, BaseExceptionGroup):
         return all(map(is_stop, error.exceptions))
     return isinstance(error, Stopped)

@@ -28,7 +28,7 @@ def is_blocking() -> bool:
 
 
 def run_blocking[R](steps: Awaitable[R]) -> R:
-    """Runs a coroutine that awaits nothing but Flags. Those then block, so it needs no loop."""
+    """Runs a coroutine that awaits only Flags, without an event loop. Each await blocks."""
     context, call = copy_context(), [steps]
     try:
         context.run(_blocking_call.set, call)
@@ -41,7 +41,7 @@ def run_blocking[R](steps: Awaitable[R]) -> R:
 
 
 class _SignatureOf:
-    """Lets help() see the twin's arguments. A mock that saw the twin would return coroutines."""
+    """Exposes only an async method's signature, so that mocks do not return coroutines."""
 
     def __init__(self, twin: object) -> None:
         self.twin = twin
@@ -90,7 +90,7 @@ def check_stop(stop: Stop | None) -> None:
 
 
 def _pauses(timeout: float | None, stop: Stop | None) -> Iterator[float]:
-    """Cuts a wait into pauses. With a `stop` they are short, and it is looked at before each."""
+    """Splits a wait into pauses. With `stop`, pauses are short and `stop` is checked first."""
     deadline = math.inf if timeout is None else time.monotonic() + timeout
     while True:
         check_stop(stop)
@@ -109,7 +109,7 @@ class Flag:
     def __init__(self, refresh: Callable[[], None] = lambda: None) -> None:
         self._refresh = refresh
         self._is_set = False
-        self._was_seen = False  # Somebody has found it set.
+        self._was_seen = False  # True once a caller has seen that the flag is set.
         self._wakers: set[Callable[[], object]] = set()
 
     def is_set(self) -> bool:
@@ -142,7 +142,7 @@ class Flag:
 
     def _pause(self, limit_s: float) -> bool:
         # In a Python that was built without sem_clockwait(), as conda-forge's is, a lock's time-out
-        # follows the wall clock. That of poll() never does.
+        # follows the wall clock. The timeout of poll() never does.
         try:
             woken = os.eventfd(0)
         except OSError:  # The process has no descriptor left.

@@ -29,12 +29,12 @@ def _has_ended(owner: Any) -> bool:
 class Hold(Transactions):
     """A lock, a permit, a leadership, a task or a run of this process. Any thread may use it."""
 
-    _request: Message  # that has asked for it
-    _queues: frozenset[str]  # in which it has waited
+    _request: Message  # the request that acquired this hold
+    _queues: frozenset[str]  # the queues in which the request waited
     _is_scoped = False
     _is_given_back = False
     _is_committed = False
-    _earlier_error: BaseException | None = None  # It says nothing about the work under this hold.
+    _earlier_error: BaseException | None = None  # an exception that predates this hold
     _outcome: str | None = "finished"  # what a release does with the run; None leaves it unfinished
     _reason = ""  # of the outcome "failed"
     _after_refused_commit: tuple[str, ...] = ()  # the outcome and the reason
@@ -81,7 +81,7 @@ class Hold(Transactions):
         child.flush()
 
     def release_async(self) -> Coroutine[None, None, None]:
-        """Lets the next one in. Raises Lost if the hold had been lost before this call.
+        """Releases the hold. Raises Lost if the hold was lost before this call.
 
         If the cluster is unreachable, it returns after 5 s and the release goes on by itself.
         """
@@ -129,7 +129,7 @@ class Hold(Transactions):
             held.child.release(held, *self._after_refused_commit)
 
     async def _ask_async(self, request: Message, like: str = "") -> Message:
-        """like: the operation whose errors it has."""
+        """`like` names the operation whose errors this request shares."""
         ticket = self._send_guarded(request)
         await ticket.wait()
         return self._finish_guarded(ticket, like or request["op"])
@@ -194,7 +194,7 @@ class Hold(Transactions):
 class Fenced(Hold):
     @property
     def fence(self) -> int:
-        """Higher than that of every earlier holder. Send it with each write to a database."""
+        """A number higher than any earlier holder's. Send it with each write to a database."""
         return int(self._ticket.answer["fence"])
 
 
@@ -276,7 +276,7 @@ class Block[H: Hold]:
         self.statement = statement
         self.owner = owner  # a thread or a task
         self.is_left = False
-        self.cancels: list[int] = []  # those that the task had pending when a loss cancelled it
+        self.cancels: list[int] = []  # the task's pending cancellations when the hold was lost
 
     def cancel_on_loss(self, task: asyncio.Task[Any]) -> None:
         pending = task.cancelling()
@@ -335,7 +335,7 @@ _of_tasks: weakref.WeakKeyDictionary[Any, weakref.WeakSet[Hold]] = weakref.WeakK
 
 
 def _holds_of_blocked_tasks() -> Iterator[Hold]:
-    """A blocking call in a coroutine stops those tasks, so none of them can release anything."""
+    """A blocking call in a coroutine stalls the loop, so its tasks cannot release any hold."""
     if is_blocking() and not isinstance(caller := _caller(), threading.Thread):
         loop = asyncio.get_running_loop()
         for task, holds in _of_tasks.copy().items():
@@ -358,7 +358,7 @@ class Contender[H: Hold]:
     """
 
     _hold_type: type[H]
-    _has_failed = False  # The last acquire() that has ended has got nothing.
+    _has_failed = False  # True if the last completed acquire() failed.
 
     def __init__(
         self,
@@ -421,14 +421,14 @@ class Contender[H: Hold]:
                 return holds.pop()
 
     def _in_the_way(self, holds: Iterable[Hold], request: Message) -> list[Hold]:
-        """Those of the same name and connection. A waiting reader is in no reader's way."""
+        """Selects the holds with this name and connection. A waiting reader blocks no reader."""
         holds = [h for h in holds if h._queues & self._queues and h._ticket.owner is self._link]
         holds = [hold for hold in holds if hold.held and "error" not in hold._ticket.answer]
         return [h for h in holds if h._ticket.answer or "weight" in request or h._excludes(request)]
 
     @contextmanager
     def _asking(self, changes: Message | None) -> Iterator[Message]:
-        """Gives the request, and keeps the caller from waiting for holds that it blocks itself."""
+        """Builds the request, and keeps the caller from deadlocking on its own holds."""
         request = {**self._labelled_request(), **(changes or {})}
         entered = (b.hold for each in _entered.get() if (b := each()) and b.owner is _caller())
         blocked = self._in_the_way(_holds_of_blocked_tasks(), request)
@@ -469,7 +469,7 @@ class Contender[H: Hold]:
 
         blocking, timeout: as with threading.Lock, the call returns False if it is too late. Without
             them, the timeout that this object was made with applies, and raises Timeout.
-        stop: for this call, it takes the place of the one that this object was made with.
+        stop: for this call, it replaces the `stop` that this object was created with.
         """
         return run_blocking(self.acquire_async(blocking, timeout, stop=stop))
 
@@ -514,8 +514,9 @@ class Contender[H: Hold]:
     def release(self) -> None:
         """Releases what this thread or task has got from acquire().
 
-        Another one may call it if this object has a single hold, and no acquire() has failed since.
-        Otherwise it raises RuntimeError. Raises Lost if the hold had been lost.
+        Another thread or task may call release() if this object has a single hold, and no acquire()
+        has failed since. Otherwise the call raises RuntimeError. Raises Lost if the hold had been
+        lost.
         """
         self._take_acquired().release()
 
@@ -544,7 +545,7 @@ class Contender[H: Hold]:
             others = [hold for hold in acquired if not hold._is_given_back]
             holds = others if len(others) == 1 else []
         for hold in holds:
-            with suppress(KeyError):  # Another thread has taken it.
+            with suppress(KeyError):  # Another thread has removed the entry.
                 del self._acquired[hold]
                 if hold._is_committed or not hold._is_given_back:
                     return hold
@@ -586,7 +587,7 @@ class Contender[H: Hold]:
             block = next(candidates, None)
             if block is None:
                 raise RuntimeError(f"no block of {self._subject} has been entered")
-            with suppress(ValueError):  # Another thread has taken it.
+            with suppress(ValueError):  # Another thread has removed the entry.
                 self._blocks.remove(block)
                 return block
 

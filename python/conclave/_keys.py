@@ -111,10 +111,10 @@ def _listing_of(prefix: str, answer: Message) -> Listing:
 
 
 class Transactions:
-    """Of a connection or a hold. A hold's calls raise Lost unless the cluster finds it held.
+    """Key operations of a connection or a hold. A hold's calls raise Lost if it is not held.
 
-    So a hold's write is safe even if this process was frozen. One that arrives after its
-    UnknownOutcome never replaces a later write of that hold.
+    So a hold's write is safe even if this process was frozen. A write that arrives after raising
+    UnknownOutcome never replaces a later write of the same hold.
     """
 
     async def _ask_async(self, request: Message) -> Message:
@@ -155,7 +155,7 @@ class Transactions:
         attach: Iterable[str] = (),
         keep_attached: Iterable[str] = (),
     ) -> bool:
-        """Writes all these keys if all conditions hold, or else none. Returns whether it has.
+        """Writes all these keys if all conditions hold, or else none. Returns True if written.
 
         None deletes a key. After Unavailable, nothing was written. After UnknownOutcome, the write
         may have been carried out or may still be, and the package never sends it again.

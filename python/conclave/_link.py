@@ -67,7 +67,7 @@ def _unpickle(command: Sequence[str], settings: dict[str, str], change: Message 
 
 
 class Link:
-    """Starts a child when one is needed."""
+    """Starts a child process on demand."""
 
     def __init__(
         self, command: Sequence[str], environment: Mapping[str, str], change: Message | None = None
@@ -78,7 +78,7 @@ class Link:
         self._change = change
         self._child: Child | None = None
         self.is_closed = False
-        self.stand_in: Link | None = None  # It takes all calls during a test.
+        self.stand_in: Link | None = None  # During a test, all calls go to this Link instead.
         self.listeners: list[Listener] = []
         with fork_lock():
             all_links.add(self)
@@ -123,7 +123,7 @@ class Link:
             return self._child
 
     def last_child(self) -> Child | None:
-        """Starts none. The child may have ended, or may belong to the parent of this process."""
+        """Returns the latest child, which may have exited or may belong to our parent process."""
         return self.stand_in.last_child() if self.stand_in else self._child
 
     async def set_endpoints_async(self, endpoints: str | Iterable[str]) -> None:

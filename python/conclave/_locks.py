@@ -106,7 +106,7 @@ class ReentrantLock(Lock):
             if len(ticket.levels) > 1 and level.held:
                 return level
             if level._end_level() and not ticket.is_released:
-                level.check()  # Its traceback may live on, so the level had to end first.
+                level.check()  # Raise only after ending the level, as a traceback may keep it.
         hold = await super()._get_async(owner, stop, changes)
         tickets[self._link, self._subject] = hold._ticket
         return hold

@@ -19,7 +19,7 @@ _FORK_WAIT_S = 0.2
 
 
 def _release_line_lock() -> None:
-    with suppress(RuntimeError):  # The fork has given up waiting for it.
+    with suppress(RuntimeError):  # The fork timed out and never got the lock.
         _line_lock.release()
 
 
@@ -82,7 +82,7 @@ def counters_of(answer: Mapping[str, Any]) -> Counters:
 class LogQueue:
     """Logs on a thread of its own, because a handler may block, or call this package.
 
-    Warnings, such as that of a lost lock, overtake the events and are never dropped.
+    Warnings, for example about a lost lock, are logged before events and are never dropped.
 
     Any thread may call warn(). The other methods are for the thread that talks to the child.
     """

@@ -25,11 +25,11 @@ class Run(Fenced):
 
     @property
     def tick(self) -> float:
-        """When the period began, as by time.time(). All of its attempts have the same."""
+        """When the period began, as by time.time(). It is the same for all attempts."""
         return float(self._ticket.answer["tick_ms"] / 1000)
 
     def _excludes(self, request: object) -> bool:
-        return bool(self._ticket.answer)  # A loop that waits for its time is in no queue.
+        return bool(self._ticket.answer)  # Waiting for the next period blocks nobody.
 
     @contextmanager
     def _logging_failure(self) -> Iterator[None]:
@@ -47,7 +47,7 @@ class Once(Contender[Run]):
     _hold_type = Run
 
     def repeat(self, job: Callable[[Run], object]) -> None:
-        """Calls job(run) in each period in which it falls to this process, also after outages.
+        """Calls job(run) in each period in which this process gets the run. Survives outages.
 
         An exception of the job is logged. Returns once `stop` is set or the connection is closed.
         """

@@ -14,7 +14,7 @@ HOW_TO_GET = (
 
 
 def find(name: str, given: str | os.PathLike[str] | None = None) -> str:
-    """The program that the caller has named, or else the wheel's own, or else that on the PATH."""
+    """Returns the given program, or else the wheel's copy, or else searches the PATH."""
     if given is None:
         bundled = os.path.join(os.path.dirname(__file__), "bin", name)
         found = shutil.which(bundled) or shutil.which(name)

@@ -49,7 +49,7 @@ class Instance(_Announced):
 
 
 class MissingInstance(Instance):
-    """A subclass carries the mark, so that the tuple's length and equality do not depend on it."""
+    """A missing instance. Unlike a field, a subclass keeps the tuple's length and equality."""
 
 
 def _guard_of(fields: Message) -> Guard:
@@ -111,7 +111,7 @@ class Service(Viewer):
     pick = blocking(pick_async)
 
     def follow(self, *, stop: Stop | None = None) -> Changes[tuple[Instance, ...]]:
-        """Yields all instances, at once and after each change, including one of `missing`."""
+        """Yields all instances, at once and after each change, even if only `missing` changes."""
         return Changes(self, {"op": "instances"}, self._selector, _instances_of, stop)
 
     def _views(self) -> list[Message]:
@@ -138,7 +138,7 @@ class Registration:
 
     @property
     def lost(self) -> Flag:
-        """Set once others may take the instance for dead. When it is back, there is a new flag."""
+        """Set when clients may consider the instance dead. Re-registering creates a new flag."""
         if self._pid not in (0, os.getpid()):
             self._lost._is_set = True
         return self._lost
@@ -303,7 +303,7 @@ class Registration:
         if state is None and (ticket := self._own_ticket()):
             try:
                 threading.Thread(target=self._announce_again, args=[ticket], daemon=True).start()
-            except RuntimeError:  # No thread is left, but that of the ended child has time.
+            except RuntimeError:  # No thread can be started, so use the exited child's thread.
                 self._announce_again(ticket)
 
     def _announce_again(self, former: Ticket) -> None:

@@ -12,11 +12,11 @@ _REJOIN_PAUSE_S = 0.5
 
 
 class Shard(Transactions):
-    """A shard that this process has got. It is the same object for as long as it stays here."""
+    """A shard that this process owns. The object stays the same until the shard moves."""
 
     def __init__(self, ticket: Ticket, number: int, fence: int, key: str) -> None:
         self.number = number
-        self.fence = fence  # higher than that of every earlier owner
+        self.fence = fence  # higher than the fence of every earlier owner
         self.guard = {key: fence}  # As `if_revision`, it lets commit() write only for the owner.
         self._ticket = ticket
         self._id = number, fence, key

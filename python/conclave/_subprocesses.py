@@ -83,7 +83,7 @@ class _Guard:
         ticket.child.send(ticket.child.ticket(), {**request, "spare": spare, "forked": forked})
 
     def kill(self) -> bool:
-        """For a loss that the child does not handle, as when the child itself has died."""
+        """Kills the subprocesses if `conclave pipe` does not, as when it has died."""
         if self.pid != os.getpid():
             return False
         helpers = set(filter(_is_helper, _all_children_of(self.pid)))
@@ -118,9 +118,9 @@ def unguard_thread(ticket: Ticket) -> None:
 
 
 def _check_start() -> None:
-    """Keeps a program that has overlooked the end of one step from starting the next.
+    """Refuses a new subprocess if the program has not noticed that its hold was lost.
 
-    One that knows of the loss, or handles an exception, may be cleaning up.
+    A program that has seen the loss, or is handling an exception, is exempt: it may be cleaning up.
     """
     for ticket, guard in _guards.copy().items():
         is_known = ticket.over._was_seen or ticket.lost._was_seen or sys.exception()
@@ -143,7 +143,7 @@ def _note(processes: set[int], *, are_shared: bool) -> None:
 
 
 def _mark_fork_server() -> None:
-    """Its processes inherit its mark, by which the child finds them if this program is killed."""
+    """Marks the fork server, so that `conclave pipe` finds its children if we are killed."""
     with suppress(KeyError, AttributeError, OSError):
         if server := sys.modules["multiprocessing.forkserver"]._forkserver._forkserver_pid:
             os.waitid(os.P_PID, server, os.WEXITED | os.WNOHANG | os.WNOWAIT)  # Is it our own?

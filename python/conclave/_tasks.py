@@ -60,7 +60,7 @@ def _place_of(frames: list[tuple[FrameType, int]]) -> str:
 
 
 def failure_of(error: BaseException | None) -> str:
-    """The reason, if the exception uses an attempt. Neither an orderly stop nor an outage does."""
+    """Returns the failure's reason. A graceful stop or an outage does not count as a failure."""
     if isinstance(error, SystemExit):
         if error.code in (None, 0, 130, 143):  # The last two stand for SIGINT and SIGTERM.
             return ""
@@ -102,12 +102,12 @@ class Task(HeldLock, Checkpointed):
 
     @property
     def attempt(self) -> int:
-        """1 for the first. An attempt that was requeued leaves its number to the next one."""
+        """The attempt's number, from 1. An attempt that was requeued does not count."""
         return int(self._ticket.answer["attempt"])
 
     @property
     def is_last_attempt(self) -> bool:
-        """Whether a failure of this attempt sets the task aside."""
+        """Whether a failure of this attempt dead-letters the task."""
         return bool(self._ticket.answer["last_attempt"])
 
     def checkpoint(self) -> bytes | None:
@@ -124,7 +124,7 @@ class Task(HeldLock, Checkpointed):
         await self.commit_and_release_async(changes or {})
 
     async def fail_async(self, reason: str) -> None:
-        """Uses the attempt. The task is retried after a pause, or dead-lettered with `reason`."""
+        """Fails the attempt. The task is retried after a pause, or dead-lettered with `reason`."""
         self._outcome, self._reason = "failed", str(reason)
         await self.release_async()
 
@@ -203,12 +203,12 @@ class Work:
 
 @contextmanager
 def _counting(outcomes: list[AddOutcome], conflicts: list[str], request: Message) -> Iterator[None]:
-    """The child's message counts only the tasks of its own request. A conflict is put off."""
+    """Defers conflicts, and corrects error messages that count only one request's tasks."""
     try:
         yield
     except TaskConflict as conflict:
         conflicts.append(str(conflict))
-        outcomes += ["already_queued"] * len(request["ids"])  # These only keep the numbering.
+        outcomes += ["already_queued"] * len(request["ids"])  # placeholders for numbering
     except Error as error:
         if outcomes:
             text = re.sub(r"^task (\d+)", lambda n: f"task {len(outcomes) + int(n[1])}", str(error))
@@ -273,7 +273,7 @@ class TaskQueue:
 
         Raises TaskConflict for ids with another payload, after it has added the other tasks.
         After any other error the first tasks may have been added. Repeat the same call: that loses
-        no task, but runs those again that have finished meanwhile. Do not turn `skip_done` on for
+        no task, but reruns the tasks that have finished meanwhile. Do not turn `skip_done` on for
         the repeat, because it also leaves out the ids that an earlier batch has finished.
         """
         outcomes: list[AddOutcome] = []

@@ -32,7 +32,7 @@ class Viewer:
     _link: Link
     _kind: str  # as in the operations `copy_leader` and `close_service`
     _is_closed = False
-    _joined: frozenset[str] = frozenset()  # the views among whose users this object is counted
+    _joined: frozenset[str] = frozenset()  # the views that this object uses
 
     def _views(self) -> list[Message]:
         raise NotImplementedError
@@ -93,7 +93,7 @@ class Viewer:
             for ticket in tickets:
                 del ticket.child.view_requests[ticket]
             if self._is_closed:
-                self.close()  # A request that has crossed close() has opened the view again.
+                self.close()  # A request that raced with close() has reopened the view.
 
     def _join(self, child: Child, view: Message) -> None:
         name = _name_of(view)

@@ -49,7 +49,7 @@ Tree build(std::span<const EntryPointer> sorted) {
   return make_node(build({sorted.begin(), top}), *top, build({top + 1, sorted.end()}));
 }
 
-// Divides the tree into the keys before `key`, its own entry or null, and the keys after it.
+// Splits the tree into the keys before `key`, the entry of `key` (or null), and the keys after it.
 Node split(const Tree& tree, const std::string& key) {
   if (!tree) return {};
   if (key == tree->key()) return *tree;

@@ -47,7 +47,7 @@ Error no_term_error() {
 }
 
 // Wraps `callback` to run with the signal mask `mask`. Our threads block all signals, and a child
-// process that the callback starts would otherwise inherit that.
+// process that the callback starts would otherwise inherit the blocked signals.
 template <class Returned, class... Arguments>
 void run_under_mask(std::function<Returned(Arguments...)>& callback, const sigset_t& mask) {
   if (!callback) return;
@@ -70,8 +70,8 @@ CandidateOptions with_mask_of_this_thread(CandidateOptions options) {
   return options;
 }
 
-// After the callback thread has ended, nobody can carry out requests such as a demotion. This
-// responds to them, so that the election's state machine (`core`) does not wait for ever.
+// After the callback thread has ended, nobody can carry out requests such as a demotion. So respond
+// to each request here, or the election's state machine (`core`) would wait for ever.
 void answer_without_thread(CandidateCore& core, const Order& order) {
   std::optional<Report> report;
   if (order.kind == Order::Kind::stop || order.kind == Order::Kind::clean_up) {
@@ -226,8 +226,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     std::optional<Leader> leader;
     if (order.kind == Kind::follow) {
       leader = Leader{order.key, order.value, order.fence, order.lease, order.mod_revision};
-      // If the `follow` callback is already at work for this leader, let it finish. It may have
-      // caused this repeated request itself, by restarting the service.
+      // Do not interrupt a `follow` callback that is already at work for this leader. The callback
+      // may have caused this repeated request itself, by restarting the service.
       const std::lock_guard lock(mutex_);
       if (followed_ == leader) return;
     }
@@ -346,7 +346,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       const Leadership& term = terms_.emplace_back(Leadership(turn_));
       const std::stop_token over = term_over_.get_token();
       lock.unlock();
-      // Start the worker thread before the promotion, so that a failure to start it prevents that.
+      // Start the worker thread first, so that the service is not promoted if no thread can start.
       std::jthread worker;
       std::promise<bool> may_work;
       const auto work_if_promoted =
@@ -365,7 +365,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       if (!started) trouble_ = started.error();
       may_work.set_value(promoted && !stops_);
       wait_for_end_of_term(lock);
-      // The core keeps the leader's key until the report below, so no successor overlaps the work.
+      // We keep the leader's key until the report below, so no successor overlaps with our work.
       lock.unlock();
       worker = {};
       lock.lock();
@@ -420,7 +420,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   }
 
   void demote(std::unique_lock<std::mutex>& lock) {
-    // The leader's key must outlast the demotion, during which the work sends no heartbeats.
+    // The worker sends no more heartbeats, so extend their deadline to keep our key while demoting.
     for (const Leadership& term : terms_) term.heartbeat(Timeout::kLongest);
     for (Backoff pauses = machine::kRetryBackoff; options_.on_demote;) {
       lock.unlock();

@@ -61,7 +61,7 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   if (entry.max_lag != election::kAnyLag) status.max_lag = entry.max_lag;
   status.copies = entry.copies;
   // Report a drop in the replication position as data loss only with --copies, or while failover is
-  // paused. In the other cases, either the drop is allowed, or it already shows up as lag.
+  // paused. Otherwise the drop is either allowed, or already shows up as lag.
   status.has_lost_data = entry.has_fallen_position() && (entry.copies != 0 || history.pause);
   status.waiting = entry.wait_text;
   status.in_sync = election::is_in_sync(history, entry);
@@ -117,7 +117,7 @@ void add_leaders_copies(ElectionStatus& status, const election::Snapshot& snapsh
   const election::Entry& leader = record->second;
   if (election::has_unreplicated_writes(leader)) status.unreplicated_on = leader.process.label;
   if (!status.leader_acts) return;
-  // Trust the service's own number of copies over the request. If it reports none, that is 0.
+  // Prefer the number of copies that the service reports (0 if none) to the stored request.
   status.is_alone = election::is_asked_to_go_alone(snapshot, history) &&
                     (leader.alone.confirmed_request != 0 || history.pause) &&
                     leader.notes.copies < leader.copies;

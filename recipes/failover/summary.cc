@@ -67,7 +67,7 @@ void add_subjects(summary::Summary& out, const CandidateList& all) {
   for (const CandidateStatus* one : all) out.add_subject(one->contender.value);
 }
 
-// Adds these candidates' faults to a finding, so that silencing it does not hide a new fault.
+// Adds these candidates' faults to a finding, so that a silenced finding cannot hide a new fault.
 void add_troubles(summary::Summary& out, const CandidateList& all) {
   using enum election::Reason;
   for (const CandidateStatus* one : all) {
@@ -128,8 +128,8 @@ std::string causes_text(const ElectionStatus& status) {
   return text;
 }
 
-// Whether the running candidates may yet choose a leader by themselves. Until they have given up,
-// nobody must be advised to use --force, which loses data.
+// Whether the running candidates may yet choose a leader by themselves. While they may, do not
+// advise the operator to use --force, which loses data.
 bool may_choose_leader(const ElectionStatus& status) {
   using enum election::Reason;
   return std::ranges::any_of(status.aside, [](const CandidateStatus& one) {
@@ -280,8 +280,8 @@ void add_waiting_writes_findings(summary::Summary& out, const ElectionStatus& st
     out.add_origin("the lack of acknowledgements", status.copies - 1 - *status.acknowledgers);
 }
 
-// After a crash, Holders::possibly_ahead_of() counts the lost leader, and each replica that has
-// more data than the best candidate. Any replica with --never-lead can be such a replica. Which
+// After a crash, the lost leader and each replica with more data than the best candidate count as
+// ahead (Holders::possibly_ahead_of()). Any replica with --never-lead might have more data. Which
 // replica is ahead changes with every write, so this check uses only the flags.
 void add_layout_findings(summary::Summary& out, const ElectionStatus& status,
                          const std::string& flag) {
@@ -437,8 +437,8 @@ std::string condition_text(const ElectionStatus& status, const CandidateStatus& 
   std::vector<std::string> parts;
   const bool acts = is_acting(status, candidate);
   if (candidate.is_last_leader && !status.leader_acts) parts.emplace_back("the last leader");
-  // Show the lag only with max_lag or --copies. Without them, positions are allowed to decrease, so
-  // a difference between two of them may mean nothing.
+  // Show the lag only with max_lag or --copies. Otherwise positions are allowed to decrease, so a
+  // difference between two positions may mean nothing.
   if ((candidate.max_lag || candidate.copies != 0) && candidate.lag > 0 && !acts) {
     parts.push_back(formatted("{} behind", candidate.lag.value_or(0)));
   }

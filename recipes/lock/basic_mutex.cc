@@ -45,7 +45,7 @@ Result<Handle> Acquirable<Handle>::take(const AcquireOptions* options) {
                               : session::try_turn(session_, turn_config(request_));
   };
   if constexpr (std::same_as<Handle, Lock>) {
-    // After a stop, queue_up() fails at once, also if this thread has the lock.
+    // If a stop was requested, queue_up() fails at once, even if this thread holds the lock.
     if (request_.is_recursive && (options == nullptr || !options->stop.stop_requested())) {
       const auto level = session::Level::enter(session_, request_.names.front(), queue_up);
       if (!level) return level.error();
@@ -134,8 +134,8 @@ const Handle* Lockable<Handle>::own_lock() const {
   return first != end ? &std::prev(end)->second : nullptr;
 }
 
-// A thread without a lock gets the oldest one, so that it still sees a lost lock as lost after
-// another thread has acquired the mutex.
+// If this thread holds no lock, returns the oldest lock. A lost lock then still appears as lost
+// after another thread has acquired the mutex.
 template <class Handle>
 const Handle* Lockable<Handle>::lock_in_question() const {
   if (const Handle* own = own_lock()) return own;

@@ -50,7 +50,7 @@ class Acquirable {
   Result<Handle> acquire(const std::convertible_to<std::stop_token> auto& stop) {
     return acquire({.stop = stop});
   }
-  // The same with a handler instead of a waiting thread; see session/handler.h.
+  // Like acquire(), but calls a handler instead of blocking; see session/handler.h.
   void async_acquire(AsyncOptions options, Handler<Handle> done);
 
   // Like acquire(), but returns would_block at once, without creating a key, if the lock has a
@@ -70,13 +70,13 @@ class Acquirable {
   static Handle handle_of(std::shared_ptr<session::Claim> turn, const Request& request);
 };
 
-// The calls for std::lock_guard and std::unique_lock (std TimedLockable), beside those above.
+// Adds the calls that std::lock_guard and std::unique_lock need (std TimedLockable).
 template <class Handle>
 class Lockable : public Acquirable<Handle> {
  public:
   const std::string& name() const CONCLAVE_LIFETIME_BOUND { return this->request_.names.front(); }
 
-  // lock() throws Failure where acquire() would return an error; the try_ calls do so too, but
+  // lock() throws Failure where acquire() would return an error. The try_ calls also throw, but
   // return false for would_block and timed_out.
   //
   // To take several locks, use MultiMutex (multi_mutex.h) and not std::scoped_lock or std::lock().
@@ -116,8 +116,8 @@ class Lockable : public Acquirable<Handle> {
   const Handle* lock_in_question() const;
 
   mutable std::mutex mutex_;
-  // Keyed by the thread that called lock(). Even an exclusive lock can have entries of two threads:
-  // one whose lock an operator has broken, and the next holder.
+  // Keyed by the thread that called lock(). Even an exclusive lock can have two entries: a holder
+  // whose lock an operator has broken, and the next holder.
   std::multimap<std::thread::id, Handle> held_;  // under mutex_
 };
 

@@ -4,11 +4,11 @@
 
 #include "conclave/once/job.h"
 
-// Schedules the attempts of a service that runs a job without cron. It keeps to the times of the
-// job's earlier ticks, so that a restart does not begin a tick early. Times are as in once::Ask.
+// Schedules the attempts of a service that runs a job without cron. The schedule continues from the
+// job's earlier runs, so that a restart does not start a run early. Times are as in once::Ask.
 namespace conclave::once {
 
-// The first regular time after `now_ms`. As in decide(), a tick from a wrong clock does not count.
+// Returns the first scheduled time after `now_ms`. Like decide(), ignores a run with a wrong clock.
 inline std::int64_t next_ask_ms(const JobRun& newest, std::int64_t now_ms, std::int64_t every_ms) {
   const std::int64_t age_ms = now_ms - newest.regular_ms;
   if (-age_ms >= 2 * every_ms) return now_ms + every_ms;

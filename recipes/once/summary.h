@@ -114,8 +114,8 @@ inline void add_missed_periods(summary::Summary& out, const std::string& name,
   }
 }
 
-// Reports a start that a run with another period has suppressed, until that schedule gets a run or
-// stops starting. It is only a notice, since a longer period may be meant as a fallback.
+// Reports a start that was skipped because the job had run with a different period. The report ends
+// when the skipped schedule runs or stops. It is only a notice: a longer period may be a fallback.
 inline void add_skipped_start(summary::Summary& out, const once::SkippedStart& start,
                               std::int64_t now_ms) {
   constexpr std::int64_t kMillisecondsMax = 8 * 86'400'000LL;

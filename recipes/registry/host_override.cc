@@ -110,8 +110,9 @@ Result<void> edit_missing(Store& store, const std::string& host, const OverrideE
   return {};
 }
 
-// Returns the value of the override `kv` with the latest drain of `host` undone. Drains are
-// stacked, so this also undoes any drains of `host` by rollouts that lie directly below that one.
+// Returns the value of the override `kv` with the latest drain of `host` undone. A drain saves the
+// override that it replaces. If the restored override is a rollout's drain of `host`, it is undone
+// too.
 std::string cleared(KeyValue kv, const std::string& host) {
   for (;;) {
     kv.value = registry::without_host_decision(kv, host);
@@ -176,8 +177,8 @@ Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string&
     return mark.host.empty() || !mark.owner.empty() ? kv.value : mark.before;
   });
   if (!own || !own->empty()) return own;
-  // A rollout may have recorded its drain under another address of the same machine. So look at the
-  // instances at `host` to find that drain. If they show several different drains, ignore them.
+  // A rollout may have recorded its drain under another address of the same machine. Find the drain
+  // through the instances at `host`. If the instances have different drains, use none.
   std::set<std::pair<std::string, std::string>> drains;  // host and owner
   std::string next_key;
   const auto note_drain = [&](const EntryName& name, const KeyValue& kv, const std::string& at) {

@@ -14,8 +14,8 @@ namespace conclave::registry {
 
 struct Presence {
   std::string instance{};   // see encode_location()
-  std::int64_t size = 0;    // how many instances of the service it has last counted; 0: unknown
-  std::int64_t newest = 0;  // the create revision of the newest of them
+  std::int64_t size = 0;    // the service's instance count when last counted; 0: unknown
+  std::int64_t newest = 0;  // the create revision of the newest counted instance
 
   // The record is valid only in this cluster and with this lease. Otherwise the instances in a
   // restored backup or a mirror would appear to be lost.
@@ -46,8 +46,8 @@ struct Census {
   std::int64_t newest = 0;  // as in Presence
   // The records of instances that are neither registered nor disabled by an override.
   std::vector<const KeyValue*> vanished{};
-  const KeyValue* oldest = nullptr;  // of those
-  std::int64_t former_size = 0;      // before its instance vanished
+  const KeyValue* oldest = nullptr;  // the oldest record in `vanished`
+  std::int64_t former_size = 0;      // the service's size before the instance of `oldest` vanished
   // False if a registered instance's count is out of date. That instance may be dead already, and
   // may have counted both a vanished instance and its replacement.
   bool is_agreed = true;

@@ -71,7 +71,7 @@ class PresenceMachine {
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& response) {
     if (request != request_) return;
     if (!response && response.error().code == Errc::permission_denied) {
-      expect_refusal();  // a role that covers only this instance's own keys does without a record
+      expect_refusal();  // a role limited to this instance's own keys gets no presence record
       is_refused_ = true;
       return remove(now);
     }
@@ -84,7 +84,7 @@ class PresenceMachine {
     actions_.emplace_back(machine::StopWatch{});
     notice.kind == events ? count_later(now) : retry(now);
   }
-  void on_renew(Instant, const Result<Renewal>&) {}  // the next one follows in time
+  void on_renew(Instant, const Result<Renewal>&) {}  // the next renewal retries a failure
   void on_revoke(Instant, const Result<void>&) {}    // the record is also deleted, or seen again
   Instant timer() const { return std::min(next_at_, renew_at_); }
   auto take_actions() { return std::exchange(actions_, {}); }
@@ -147,7 +147,8 @@ class PresenceMachine {
       if (census.is_obsolete(*record)) {
         actions_.emplace_back(machine::SendRevoke{record->lease, deadline});
       } else if (Presence presence = Presence::of(*record); presence.size == 0) {
-        // The instance died before its first count. Give it a size, or it would stay lost.
+        // The instance died before its first count. Store a size, or it would count as lost
+        // forever.
         presence.size = census.former_size;
         const Put put{record->key, presence.encode(cluster_id_, record->lease), record->lease};
         actions_.emplace_back(
@@ -182,10 +183,10 @@ class PresenceMachine {
   bool is_removed_ = false;
   bool is_refused_ = false;
   std::uint64_t request_ = 0;
-  std::int64_t keys_ = 0;  // how many the service had at the last read
+  std::int64_t keys_ = 0;  // the service's key count at the last read
   std::int64_t usual_ = 0;
-  std::strong_ordering trend_ = std::strong_ordering::equal;  // of the size, against `usual_`
-  Instant usual_at_{};  // when that trend has lasted long enough
+  std::strong_ordering trend_ = std::strong_ordering::equal;  // the size compared with `usual_`
+  Instant usual_at_{};  // when the new size becomes `usual_`, if `trend_` continues
   Instant began_at_ = Instant::max();
   Instant next_at_ = Instant::max();
   Instant renew_at_ = Instant::max();

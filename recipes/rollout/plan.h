@@ -48,9 +48,9 @@ struct RolloutPlan {
   // succeeded. A wave that covers the whole fleet admits every host, even if `fleet` is too low.
   std::vector<Share> waves{};
   // These hosts upgrade first: the others wait until each canary has succeeded or was skipped.
-  // Without `waves`, the canaries are the first wave and all other hosts are the second.
-  // Exception: a rollout may have left a host drained (out of service). If the canaries cannot
-  // start until that host is back, `conclave rollout run` upgrades it before them.
+  // Without `waves`, the canaries are the first wave and all other hosts are the second. Exception:
+  // a rollout may have left a host drained (out of service). If the canaries cannot start without
+  // the drained host, `conclave rollout run` upgrades it first.
   std::vector<std::string> canaries{};
   // How long to wait between the end of one wave and the start of the next.
   std::chrono::milliseconds soak{0};
@@ -68,10 +68,11 @@ struct RolloutPlan {
   // Days on which no host may start, as "2026-12-24[..2027-01-02] [ZONE]". Without a ZONE, the
   // dates are interpreted in the time zone of each maintenance window.
   std::vector<std::string> blackouts{};
-  // A host may start only if this many instances of each service would stay up. Instances on that
-  // host and on upgrading hosts count as down. Upgrading hosts of other rollouts are included if
-  // the user may read "+rollout/". If all of a host's instances of a service are already down, the
-  // host does not wait for that service. Every request must set RolloutRequest::drain_host.
+  // A host may start only if this many instances of each service would stay up. Instances on the
+  // starting host and on upgrading hosts count as down. Upgrading hosts of other rollouts are
+  // included if the user may read "+rollout/". If all of a host's instances of a service are
+  // already down, the host does not wait for that service. Every request must set
+  // RolloutRequest::drain_host.
   std::vector<KeepUp> keep_up{};
   // If true, the hosts of a wave must repeat their health check after `soak`, before the next wave
   // starts. A failed check counts as a failure in the host's wave. See RolloutRequest::rechecks.

@@ -131,9 +131,9 @@ RolloutOrder with_local_zone(RolloutOrder order, const Snapshot& snapshot) {
   return order;
 }
 
-// Executes an operator's command. It first stores every overdue host as failed, because the
-// operator has already seen that failure in status(). Set `is_store_full` only to delete a rollout
-// from a store that is out of space. The transaction then omits its put, which would fail.
+// Executes an operator's command. First stores every overdue host as failed, because the operator
+// has already seen that failure in status(). Set `is_store_full` only to delete a rollout from a
+// store that is out of space. The transaction then omits its put, which would fail.
 Result<void> carry_out(Store& store, const Keys& keys, SeenTimers& timers,
                        const RolloutOrder& order, bool is_store_full) {
   std::int64_t counted = 0;
@@ -275,7 +275,7 @@ class EventReader {
   }
 
   // Returns failure events for overdue hosts. A watcher uses this if it lacks permission to store
-  // the failures. If another process stores one of them later, that event is not reported again.
+  // the failures. If another process stores a failure later, its event is not reported again.
   std::vector<RolloutEvent> predict_overdue(const Snapshot& snapshot, std::int64_t now_ms) {
     std::vector<RolloutEvent> events = rollout::events_of_overdue(keys_, snapshot, now_ms);
     std::erase_if(events, [this](const RolloutEvent& event) {
@@ -285,7 +285,7 @@ class EventReader {
   }
 
   // Call this after reading the store to look for overdue health checks. The watch does not see the
-  // keys of pending checks, so each change to the rollout makes another such read necessary.
+  // keys of pending checks, so each change to the rollout makes a new read necessary.
   void on_counted() { may_have_late_recheck_ = false; }
 
   bool has_unsettled_holder(SeenTimers& seen, Instant now, std::int64_t now_ms) {
@@ -455,8 +455,8 @@ Result<RolloutState> rollout::read_state(Store& store, const std::string& name,
     services->other_permits = std::move(others->other_permits);
     if (!services->other_permits.empty()) state = evaluate();
   }
-  // A host whose address matches no instance is flagged as misconfigured. So far only the services
-  // named in the plan were read, and the host may run others. Read them all before flagging it.
+  // A host whose address matches no instance is flagged as misconfigured. The host may run services
+  // that the plan does not name, so read all services before flagging the host.
   if (std::ranges::any_of(state.hosts, &RolloutHost::uncovered)) {
     auto machines = rollout::read_machines(store);
     if (!machines) return machines.error();
@@ -485,7 +485,7 @@ Result<std::string> rollout::find_host_of(Store& store, const std::string& name,
   SeenTimers timers;
   const auto snapshot = read_snapshot(store, keys, timers, {.host = text}, /*is_brief=*/true);
   if (!snapshot) return snapshot.error();
-  // Without a plan, the order itself reports the error.
+  // If there is no plan, return the text unchanged. The command reports the error later.
   if (!snapshot->plan || snapshot->latest_serial != 0 || snapshot->record_revision != 0 ||
       std::ranges::contains(snapshot->plan->terms.canaries, text))
     return text;
@@ -628,7 +628,7 @@ Result<std::vector<std::string>> Rollout::names(Store& store) {
       from = key + '\0';
       continue;
     }
-    // A deleted rollout may have left keys behind, so only the plan's key proves that one exists.
+    // A deleted rollout may leave keys behind, so a rollout exists only if its plan's key does.
     const std::string root = key.substr(0, slash + 1);
     const Keys keys(Keys::id_in(all, key.substr(0, slash)));
     const bool ours = keys.root == root;

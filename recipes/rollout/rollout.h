@@ -89,8 +89,8 @@ struct RolloutPermit {
   // Returns true if the plan saved in this permit has an open maintenance window at this Unix time.
   bool is_in_window(std::int64_t time_ms) const;
   // Returns true if this permit and `earlier` are for the same version, with no `retry` in between.
-  // A host can get such a second permit if a restore of the store has erased its result. If the
-  // upgrade under `earlier` succeeded, skip the upgrade and finish() this permit as a success.
+  // A host can get a second permit if a restore of the store has erased its result. If the upgrade
+  // under `earlier` succeeded, skip the upgrade and finish() this permit as a success.
   bool repeats(const RolloutPermit& earlier) const;
 };
 
@@ -147,9 +147,9 @@ struct RolloutOrder {
     hold,     // Keeps the host out of this and all later versions, until `unhold`.
     unhold,
     // Lets the rollout go on without upgrading this host. A host that keeps a pinned permit is told
-    // to stop, and frees the permit with its result. If it does not answer within 5 s, order()
-    // frees the permit. If the host has already upgraded, the next wave stops waiting for it to
-    // repeat its health check.
+    // to stop, and frees the permit with its result. If the host does not respond within 5 s,
+    // order() frees the permit. If the host has already upgraded, the next wave stops waiting for
+    // it to repeat its health check.
     skip,
     retry,    // Lets a failed, overdue, skipped or finished host run again.
     release,  // Frees the host's permit. The host cannot run again until `retry`.
@@ -162,8 +162,8 @@ struct RolloutOrder {
     retire,
   };
   Kind kind = Kind::pause;
-  // The target of `hold`, `unhold`, `skip`, `retry`, `release` and `retire`: its id, or its host
-  // name or an address if that fits one host.
+  // The target of `hold`, `unhold`, `skip`, `retry`, `release` and `retire`: a host's id, or a host
+  // name or address that matches only one host.
   std::string host{};
   std::string reason{};  // One line of text, which status() shows.
   RolloutPlan plan{};
@@ -175,7 +175,8 @@ struct RolloutOrder {
   // If not 0, the order fails with Errc::mismatch unless RolloutState::revision has this value.
   std::int64_t if_revision = 0;
   // For `start`: set this if you copied settings from the previous version's plan. If an operator
-  // repeats `conclave rollout start`, that command reads the stored flag and keeps those settings.
+  // repeats `conclave rollout start`, the command reads the stored flag and keeps the copied
+  // settings.
   bool inherited = false;
   // For `start` and `set`: the time zone to store for windows in "local" time. The default is this
   // machine's zone. A `set` that leaves windows and blackouts alone keeps the stored zone instead.
@@ -240,9 +241,9 @@ class Rollout {
   Result<RolloutAdmission> acquire(const RolloutRequest& request,
                                    const RolloutWait& wait = {}) const;
   // Frees the permit of host `id` and records a success. Returns false if the host has no permit,
-  // or if its request set `machine`; use finish() for such a permit. The call works on a full store
-  // too, provided that the plan has no version and the host is not overdue. Each request to the
-  // store blocks for at most 5 s. Errors: not_found if the rollout does not exist.
+  // or if its request set `machine`; in the latter case, use finish(). The call works on a full
+  // store too, provided that the plan has no version and the host is not overdue. Each request to
+  // the store blocks for at most 5 s. Errors: not_found if the rollout does not exist.
   Result<bool> release(const std::string& id) const;
 
   // Checks with the store that the host still holds the permit, and waits through outages. If the

@@ -28,10 +28,10 @@ using ShownState = RolloutHost::State;
 
 // The end of a rollout is not estimated if it lies more than this many maintenance windows ahead.
 constexpr int kWindowsAheadMax = 2000;
-// How long a host has to repeat its health check after a wave, if the plan has no deadline. This
-// exceeds the 10 minutes of the systemd timer, because some hosts check only when that timer fires.
+// How long a host has to repeat its health check after a wave, if the plan has no deadline. Some
+// hosts check only when their systemd timer fires, so this exceeds the timer's 10 minutes.
 constexpr std::chrono::milliseconds kUsualRecheckTime = std::chrono::minutes(15);
-// How long an unverifiable refusal is shown. The packaged systemd timers retry sooner.
+// How long a refusal is shown if its cause cannot be checked. The packaged timers retry sooner.
 constexpr std::int64_t kPastRefusalShownMs = 2 * 3'600'000LL;
 constexpr std::string_view kWaitsForZone = "for room in its zone";
 
@@ -83,7 +83,7 @@ void add_records(HostTable& table, const Keys& keys, const Snapshot& snapshot,
 }
 
 // Marks the upgraded hosts that must repeat their health check before the next wave. Normally a
-// timer in the store decides whether they are late. Without that timer, this machine's wall clock
+// timer in the store decides whether they are late. Without a timer, this machine's wall clock
 // decides, and a late host is only displayed as late and does not count as a failure.
 void add_rechecks(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms) {
   const RolloutPlan& plan = snapshot.plan.value().terms;
@@ -185,13 +185,13 @@ Cause cause_of(const HostReport& refusal, const RolloutState& state, const Rollo
     const auto windows = Windows::parse(plan.windows, plan.blackouts);
     return may_hold_if(windows && windows->is_local());
   }
-  // Only the host can judge its groups. Every other reason would be among the obstacles.
+  // Only the host can check its groups. The reasons below would be in `obstacles` if they applied.
   return may_hold_if(
       !is(stopped, paused, canaries_first, wave_at_work, soaking, waves_over, full, rechecking));
 }
 
-// Adds what each host has reported about itself. That is only for display, so use this class after
-// the counts and the outcome have been computed.
+// Adds what each host has reported about itself. The reports are only for display, so use this
+// class after the counts and the outcome have been computed.
 class ReportReader {
  public:
   ReportReader(RolloutState& state, const Snapshot& snapshot, std::int64_t now_ms)
@@ -224,7 +224,7 @@ class ReportReader {
       } else if (report.token.empty()) {
         add_refusal(id, report, /*still_waits=*/kv.lease != 0);
       } else if (std::ranges::contains(snapshot_.holders, report.token, &Holder::token)) {
-        // A restore usually changes the cluster's id. A report of 0.11 does not have that id.
+        // A restore usually changes the cluster's id. Reports from release 0.11 lack the id.
         const bool is_old = report.cluster == 0 || snapshot_.cluster == 0
                                 ? !snapshot_.restored.empty()
                                 : report.cluster != static_cast<std::int64_t>(snapshot_.cluster);
@@ -265,7 +265,7 @@ class ReportReader {
 
   void add_refusal(const std::string& id, HostReport refusal, bool still_waits) {
     if (still_waits) waiting_.insert(id);
-    // A report that release 0.5 has stored does not say when it was last repeated.
+    // Reports from release 0.5 do not say when they were last repeated.
     const bool is_old =
         refusal.repeated_ms != 0 && now_ms_ - refusal.repeated_ms >= kPastRefusalShownMs;
     // The host must still upgrade even if the refusal no longer applies. But under a standing plan,
@@ -281,7 +281,7 @@ class ReportReader {
     if (cause == Cause::unknown) {
       refusal.text = "not admitted at its last request; its log has the reason";
     }
-    // Prefer the current details to the reported ones. A stop's details are shown elsewhere.
+    // Prefer the current details to the reported details. The status shows a stop elsewhere.
     for (const RolloutRefusal& now : state_.obstacles) {
       if (refusal.kind != name_of(now.reason)) continue;
       refusal.text =
@@ -291,8 +291,8 @@ class ReportReader {
     listed(id).is_reason_current = cause == Cause::holds;
   }
 
-  // A host may miss one run, because it may be rebooting, or the store may be unreachable.
-  // The key of a host that waits for a window has no lease, so it is no sign of life.
+  // A host counts as silent after two intervals, because a reboot or an outage may skip one run. A
+  // host that waits for a window has a key without a lease, which does not prove that it is alive.
   void add_check_in(const std::string& id, const CheckIn& check_in) {
     const std::int64_t seen_ms = std::max(check_in.time_ms, seen_ms_[id]);
     if (check_in.every.count() <= 0 || (now_ms_ - seen_ms) / 2 < check_in.every.count()) return;
@@ -445,7 +445,7 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
     RolloutHost& host = table.of(id);
     if (!host.holds_permit) table.spared.insert(id);
     // Flag a host whose address matches no service instance. If the address is mistyped, the host
-    // would be upgraded however few instances that leaves up.
+    // would be upgraded even if too few instances stayed up.
     const Result<std::string> name = registry::checked_host(machine);
     host.uncovered = sees_all && !services.readable.empty() && name && !table.aliases.has(*name) &&
                      !(services.machines && services.machines->contains(*name));
@@ -626,7 +626,7 @@ bool is_for_canaries_or_capacity(const RolloutRefusal& one) {
   return one.reason == RolloutReason::keep_up || one.reason == RolloutReason::canaries_first;
 }
 
-// Whether only canaries block the rollout, or they and a shortage that a drain may have caused.
+// Whether pending canaries are the only obstacle, apart from a shortage that a drain may explain.
 bool may_lack_drained_host(const RolloutState& state, const KeptServices& services) {
   const std::vector<RolloutRefusal>& all = state.obstacles;
   if (all.empty() || all.front().reason != RolloutReason::canaries_first) return false;
@@ -636,7 +636,7 @@ bool may_lack_drained_host(const RolloutState& state, const KeptServices& servic
 }
 
 // Whether only a lack of instances blocks the rollout. Waiting for canaries does not count as a
-// second cause, because they cannot succeed while instances are lacking.
+// second cause, because canaries cannot succeed while instances are lacking.
 bool is_blocked_by_shortage(const RolloutState& state) {
   const bool has_work =
       state.waiting > 0 || (!state.plan.is_standing() && !state.also_admissible.empty());

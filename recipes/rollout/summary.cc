@@ -122,8 +122,8 @@ void add_obstacle_findings(summary::Summary& out, const RolloutState& state) {
                                                        {{"--waves", "WAVES"}}));
       out.add_origin("version " + state.plan.version);
     }
-    // Too few instances are up. That is a problem if a host has asked, or an instance is down or
-    // lost. Otherwise it is a notice, because the remaining hosts might not run the service.
+    // Too few instances are up. Report a problem if a host has requested a permit, or an instance
+    // is down or lost. Otherwise report a notice, as the remaining hosts might not run the service.
     if (obstacle.reason == RolloutReason::keep_up && state.shortage && state.shortage->blocks) {
       const bool has_asked =
           state.waiting > 0 ||
@@ -162,7 +162,7 @@ void add_rollout_findings(summary::Summary& out, const RolloutState& state, std:
         host.deadline_ms);
   });
   // Also check deadlines against the wall clock. etcd restarts lease TTLs when its Raft leader
-  // changes, which extends the store's timers, and a single read cannot detect that.
+  // changes, which extends the store's timers, and a single read cannot detect the extension.
   const auto is_slow = [now_ms](const RolloutHost& host) {
     return host.state == State::running && host.deadline_ms != 0 &&
            now_ms >= host.deadline_ms + kClockToleranceMs;

@@ -29,7 +29,8 @@ std::vector<Batch::Member> Batch::choose(const Reading& seen, const StoredLimit&
   Usage usage{.weight = seen.usage.weight + own.weight};
   for (const auto& [ticket, passed] : seen.ahead) usage.weight += passed.weight;
   std::map<std::string, std::int64_t> zone_weights{{own.zone, seen.usage.zone_weight + own.weight}};
-  // An id that is queued twice may have restarted. Admitting the dead waiter would block the other.
+  // If an id is queued twice, its process may have restarted. Admitting the dead waiter would block
+  // the live waiter.
   std::multiset<std::string> ids{own.id};
   for (const Holder& holder : seen.holders) ids.insert(holder.id);
   for (const Run& run : seen.runs) ids.insert(run.id);
@@ -48,7 +49,7 @@ std::vector<Batch::Member> Batch::choose(const Reading& seen, const StoredLimit&
     const std::string holders = keys.zone_holders(demand.zone);
     if (is_new) zone_weight->second = seen.table->usage(holders, seen.released).zone_weight;
     usage.zone_weight = zone_weight->second;
-    // A waiter in the queue of a full zone keeps out only the later waiters of that zone.
+    // A waiter whose zone is full blocks only the later waiters of the same zone.
     if (!zone_has_room(limit, usage, demand)) full_zones.insert(demand.zone);
     const bool zone_is_full = full_zones.contains(demand.zone);
     if (zone_is_full && !at_gate) continue;

@@ -40,7 +40,7 @@ bool OwnKeys::may_be_admitted_after_late_entry() const {
   return requests_.is_admissible() && has_unanswered_entry();
 }
 
-// The session cannot watch for a late durable permit, but a late reservation has its lease.
+// The session cannot watch for a delayed permit without a lease, but a reservation has a lease.
 void OwnKeys::remove_late_reservation() {
   if (!config_.demand.durable || !may_be_admitted_after_late_entry()) return;
   actions_.emplace_back(session::RemoveKey{

@@ -4,7 +4,7 @@
 
 namespace conclave::session {
 
-// If not 0, the pid that HolderInfo reports, because this process holds locks on that one's behalf.
+// If not 0, HolderInfo reports this pid, because this process holds locks for that other process.
 inline std::atomic<int> holder_pid = 0;
 
 }  // namespace conclave::session

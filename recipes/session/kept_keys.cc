@@ -23,8 +23,8 @@ void KeptKeys::move_to(std::shared_ptr<SessionCore> session) {
   for (const auto& [key, wish] : wishes_) write(wish, session_->lease());
 }
 
-// Whether to write `wish` on this lease. After a session is lost, move_to() restarts all writes. If
-// no new session will come, this function reports the loss to the wish's caller.
+// Whether to write the requested value (`wish`) on this lease. After a session is lost, move_to()
+// restarts all writes. If no new session will come, this function reports the loss to the caller.
 bool KeptKeys::goes_on(const std::shared_ptr<Wish>& wish, LeaseId lease) {
   const auto found = wishes_.find(wish->key);
   if (found == wishes_.end() || found->second != wish || lease != session_->lease()) return false;
@@ -40,7 +40,7 @@ void KeptKeys::write(const std::shared_ptr<Wish>& wish, LeaseId lease) {
     if (wish->value) {
       txn.success = {Put{.key = wish->key, .value = *wish->value, .lease = lease}};
     } else {
-      // Somebody else may have written the key since.
+      // Check that the key is still on our lease, because somebody else may have written it.
       txn.compares = {{.key = wish->key, .target = Compare::Target::lease, .number = lease}};
     }
     txn = order_.ordered(std::move(txn), wish->key);

@@ -20,8 +20,8 @@ class KeptKeys : public std::enable_shared_from_this<KeptKeys> {
   KeptKeys(std::shared_ptr<SessionCore> session, bool is_lasting)
       : session_(std::move(session)), is_lasting_(is_lasting) {}
 
-  // Without a value, it deletes the key. `done` is not called while the store is unreachable, and
-  // its caller waits until `deadline`.
+  // If `value` is nullopt, deletes the key. While the store is unreachable, `done` is not called,
+  // and the caller waits until `deadline`.
   void set(const std::string& key, std::optional<std::string> value, Instant deadline,
            Handler<void> done);
   void move_to(std::shared_ptr<SessionCore> session);

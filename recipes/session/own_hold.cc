@@ -20,7 +20,7 @@ ThreadHolds& thread_holds() {
   return *holds;
 }
 
-// A new thread may get the std::thread::id of one that has ended, but must not inherit its locks.
+// A new thread may reuse the std::thread::id of an ended thread, but must not inherit its locks.
 ThreadHoldMap::key_type own_hold_key(const std::string& name) {
   static std::atomic<std::uint64_t> threads = 0;
   thread_local const std::uint64_t number = ++threads;

@@ -64,7 +64,7 @@ using ThreadHoldMap = std::multimap<std::pair<std::uint64_t, std::string>, Threa
 // One acquisition of a recursive lock. Any thread may call the methods.
 class Level {
  public:
-  // Adds a level to this thread's hold of `name`. If it has none, `queue_up` takes the lock.
+  // Counts one more recursive acquisition of `name`. If the thread lacks it, `queue_up` locks it.
   static Result<std::shared_ptr<Level>> enter(
       const std::shared_ptr<SessionSource>& source, const std::string& name,
       const std::function<Result<std::shared_ptr<Claim>>()>& queue_up);

@@ -158,8 +158,9 @@ void SessionSource::count_wait(InPause in_pause, Duration waited) const {
 // Returns true if the failed acquisition should be retried. The store may have been wiped or
 // restored, so the retry waits for requeue_delay() to let former holders stop.
 //
-// After not_held, only this wait pauses: one deleted key says nothing about other names. If the key
-// went in a wipe, the lease went too, so any other acquisition fails with session_lost and pauses.
+// After not_held, only this wait pauses: one deleted key says nothing about other names. A wipe
+// deletes the lease along with the key, so any other acquisition fails with session_lost and
+// pauses.
 bool SessionSource::prepare_retry(const Core& session, const Error& error, SessionWait& limits) {
   if (error.code != Errc::session_lost && error.code != Errc::not_held) return false;
   if (error.reason == ErrorReason::session_closed) return false;

@@ -134,7 +134,7 @@ void Attempt::drop(Instant deadline, std::function<void()> done, bool is_unused)
   // If the session has expired, take this attempt off the task's attempt count. Ask the session
   // directly, because `claim_` may not have noticed the expiry yet.
   if (is_unused || !claim_->session().moment().session_valid()) state_->owes_release = true;
-  // In these cases release() has no key to delete, so it should not wait until the deadline.
+  // An ended or unused attempt has no key for release() to delete, so do not wait.
   if (state_->has_ended || is_unused) deadline = claim_->executor().now();
   claim_->release(deadline, [done = std::move(done)](const Result<void>&) { done(); });
 }

@@ -113,8 +113,8 @@ bool BatchStart::read(const Keys& keys, const TxnResult& response, const KeyValu
     mark_ = Put{mark_key(keys), session::encode_record(totals)};
     return true;
   }
-  // Counting the waiting tasks is slow, so skip it if we know that some are waiting. We know that
-  // if the workers (state/head) have not reached the newest tasks, and none can have been removed.
+  // Counting the waiting tasks is slow, so skip the count if tasks are sure to be waiting. Tasks
+  // are waiting if state/head is still behind the newest tasks, and no task can have been removed.
   const auto last = session::Fields::of(tail.value).bounded_number(kLastNumber);
   const bool may_be_removed =
       tally_of(result(kCounts), removed_prefix(keys)).last_revision > tail.mod_revision ||

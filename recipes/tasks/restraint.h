@@ -13,8 +13,8 @@ namespace conclave::tasks {
 
 using namespace std::chrono_literals;
 
-// Slows down a worker whose tasks keep failing. A broken host fails fast, so it would use up the
-// attempts of good tasks. Corrupt inputs look the same, so the worker never stops. No I/O is done.
+// Slows down a worker whose tasks keep failing, because a broken host would quickly use up the
+// attempts of good tasks. The worker never stops, as the tasks may be at fault. No I/O is done.
 struct Restraint {
   // An idle worker normally takes a task within this time, so we wait no longer for other workers.
   static constexpr Duration kTimeToTake = 2s;
@@ -34,8 +34,8 @@ struct Restraint {
     if (std::exchange(saw_others_busy, are_busy) || are_busy) others_busy_until = now + kTimeToTake;
   }
 
-  // The pause is long only while other workers are busy. Otherwise it would just delay the batch.
-  // A worker without others in `workers` pauses only three times, in case some are starting.
+  // Returns the remaining pause. It is long only while other workers are busy, or it would just
+  // delay the batch. A lone worker pauses only three times, to let other workers start up.
   Duration pause_left(std::span<const KeyValue> workers, Instant now) const {
     const bool is_alone = std::ranges::all_of(workers, [this](const KeyValue& kv) {
       const auto worker = HolderInfo::decode(kv.value);

@@ -194,7 +194,7 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
   }
   compares.insert(compares.end(),
                   {unchanged(state, keys_.limit()), unchanged(state, keys_.paused())});
-  // Writing state/head counts a task start. Skip it for a requeued task, which was counted before.
+  // Each write of state/head counts a task start. A requeued task was counted already, so skip it.
   const Record& first = found.tasks.front();
   if (first.state() == TaskState::waiting && first.quick_requeues == 0) raise_head(found, state);
   return found;

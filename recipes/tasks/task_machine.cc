@@ -255,8 +255,9 @@ void TaskMachine::start_task(Moment moment, SearchResult found) {
   reserve_claims(moment.now);
 }
 
-// Creates an empty claim key for each group member. An unused claim would hide a dead worker from
-// the next search. So the claims use the lock's lease, and expire with the lock, until the start.
+// Creates an empty claim key for each group member. Until the tasks start, these keys use the
+// lock's lease and expire with the lock, as an unused claim would hide a dead worker from the next
+// search.
 void TaskMachine::reserve_claims(Instant now) {
   using enum Compare::Target;
   for (const GroupMember& member : state_->group) {
@@ -269,7 +270,7 @@ void TaskMachine::reserve_claims(Instant now) {
         Txn{.compares = {absent(keys_.started(member.state->slot))}, .success = {Delete{claim}}});
     start_txn_.failure.insert(start_txn_.failure.begin() + 1, state_->unreserve.back());
   }
-  // Give all these requests the id of the last one, so that on_answer() gets every response.
+  // Give every reservation the last request's id, so that on_answer() gets every response.
   open_reservations_ = state_->group.size();
   for (session::ClaimAction& sent : std::span(actions_).last(open_reservations_))
     std::get<session::SendTxn>(sent).request = std::get<session::SendTxn>(actions_.back()).request;
@@ -320,7 +321,7 @@ void TaskMachine::on_started(Moment moment, const TxnResult& response) {
   const KeyValue& checkpoint = key_at(response, kReadCheckpoint);
   const bool is_ours =
       response.succeeded || (is_start_in_doubt_ && claim.create_revision > lock_fence_.revision);
-  // Our previous task deleted `claim` and `place`. If either is back, the store has been restored.
+  // Our previous task deleted `claim` and `place`. If either key exists, the store was restored.
   if (!is_ours && (claim.version != 0 || (place.version != 0 && !is_start_in_doubt_)))
     return on_restore();
   if (!is_ours) return take_again({Errc::mismatch, "the queue has changed"});

@@ -36,7 +36,7 @@ struct AddOptions {
   // restored during add(), the call may miss the restored tasks and exceed this limit.
   std::int64_t max_backlog = 1'000'000;
   std::stop_token stop{};
-  Timeout timeout = Task::kTimeout;  // the call gives up after this long without progress
+  Timeout timeout = Task::kTimeout;  // add() gives up after this long without progress
 };
 
 enum class AddOutcome : std::uint8_t {

@@ -204,7 +204,7 @@ void Worker::advance() {
   while (nonces.size() < group_size) nonces.push_back(session_->borrow_nonce());
 }
 
-// A call in a group may send no requests itself. It learns of an outage from `hints_`.
+// A take() call in a group might never send a request, so it learns of an outage from `hints_`.
 Error Worker::timeout_of(const Take& take) const {
   const std::optional<Error>& outage = hints_->outage;
   if (!outage) return {Errc::timed_out, "the wait for a task of " + config_.name + " timed out"};
@@ -391,7 +391,7 @@ void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<A
   // This call may have missed an outage that the worker's other calls have seen.
   if (error.code == Errc::timed_out && !take->config.only_if_free) error = timeout_of(*take);
   const bool has_lost_lock_lease = state->recovery == Recovery::reopen_lock_session;
-  // close_lock_session() cancels claims, and those calls must be retried. If the user has cancelled
+  // Retry a take() call that close_lock_session() has cancelled. If the user has cancelled
   // the call, `is_cancelled` prevents the retry below.
   const bool takes_again = state->recovery == Recovery::take_again || has_lost_lock_lease ||
                            error.code == Errc::cancelled;

@@ -85,7 +85,7 @@ void ask_at_once(Client& client, const std::vector<std::string>& endpoints,
 }
 
 bool is_absent_founder(const etcdserverpb::Member& member) {
-  // A member that was added later has no name either until it has joined.
+  // A member that was added after the cluster's start has no name until it has joined.
   return !member.name().empty() && member.clienturls().empty();
 }
 
@@ -128,7 +128,7 @@ bool are_copies(Client& client, const std::string& one, const std::string& other
 }
 
 // Whether `endpoint` has left our cluster through --force-new-cluster, which keeps the cluster id.
-// The other members still list that server, so only its own member list shows the split.
+// The other members still list the server, so only the server's own member list shows the split.
 bool has_given_up(Client& client, const std::string& endpoint, const EndpointResponse& response,
                   const EndpointResponse& own, const CallOptions& options) {
   if (!response.status || !own.status || own.status->leader() == 0 ||
@@ -174,8 +174,8 @@ void separate_foreign(Client& client, std::uint64_t listing_cluster, const CallO
   });
 }
 
-// Detects a partial restore, which gives members new ids. If a foreign server has the peer URLs of
-// a listed member, it is that member, so its entry in `heard` gets the listed member's id.
+// Detects a partial restore, which gives members new ids. A foreign server with the peer URLs of a
+// listed member is the restored member, so its entry in `heard` gets the listed member's id.
 void recognize_restored(Client& client, const etcdserverpb::MemberListResponse& list,
                         const CallOptions& options, const ClusterState& cluster,
                         EndpointResponses& heard) {
@@ -227,8 +227,8 @@ void find_misaddressed(Client& client, const etcdserverpb::MemberListResponse& l
   }
 }
 
-// Detects diverged logs. Members that restart empty found a cluster with the same ids as before,
-// and a member that kept its data rejects their Raft leader. That looks like a partition, but a
+// Detects diverged logs. Members that restart empty create a new cluster with the old ids, and a
+// member that kept its data rejects their Raft leader. The split looks like a partition, but a
 // partitioned member cannot be ahead of the leader, or have data without having joined.
 bool has_other_history(Client& client, const EndpointResponse& response,
                        const EndpointResponses& responses, const CallOptions& options) {
@@ -252,7 +252,7 @@ bool has_other_history(Client& client, const EndpointResponse& response,
          });
 }
 
-// Marks the members that run with other data, under the cluster's id or under another one.
+// Marks the members whose data has diverged, whether or not they still have the cluster's id.
 void find_splits(Client& client, const CallOptions& options, const EndpointResponses& heard,
                  const EndpointResponses& responses, ClusterState& cluster) {
   for (MemberState& member : cluster.members) {
@@ -277,7 +277,7 @@ void describe_member(MemberState& member, const etcdserverpb::StatusResponse& st
   member.role = status.leader() == member.id ? Role::leader
                 : status.islearner()         ? Role::learner
                                              : Role::follower;
-  // Conclave's server gives the version of etcd that it imitates, and its own release beside that.
+  // conclaved reports the etcd version that it imitates, and its own release in a separate field.
   const std::string& release = status.server();
   member.version = release.empty() ? status.version() : release;
   member.is_etcd = release.empty();
@@ -292,7 +292,7 @@ void describe_member(MemberState& member, const etcdserverpb::StatusResponse& st
   member.knows_leader = status.leader() != 0;
 }
 
-// Responses from before and after a leader change may show two leaders, so ask those again.
+// Responses from before and after a leader change may show two leaders, so ask the leaders again.
 void confirm_leaders(Client& client, const CallOptions& options, EndpointResponses& responses) {
   if (std::ranges::count_if(responses, [](const auto& one) { return one.second.leads(); }) < 2)
     return;
@@ -392,7 +392,7 @@ ClusterState read_cluster(Client& client, const ClusterState& before, const std:
   // list_members() also logs in, so the login does not count against any member's timeout.
   ClusterState cluster;
   const auto list = list_members(client, before, options, cluster.members);
-  // The endpoints come first: what the members advertise may not be reachable from here.
+  // Ask the endpoints first, because the members' advertised URLs may be unreachable from here.
   EndpointResponses responses;
   ask_at_once(client, client.options().endpoints, options, responses);
   std::vector<std::string> remaining;

@@ -37,7 +37,7 @@ std::vector<std::string> alternatives_to(const std::string& url, const etcdserve
   return all;
 }
 
-// The header has no ids if the server answers, but refuses to tell them to this user.
+// The header has no ids if the server responds, but this user may not read the ids.
 Result<etcdserverpb::ResponseHeader> header_at(Client& client, const std::string& endpoint,
                                                const CallOptions& options) {
   const auto status = client::call_at<api::StatusCall>(client, endpoint, {}, options);

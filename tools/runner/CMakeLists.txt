@@ -21,7 +21,7 @@ conclave_room(runner
   LIBRARIES PkgConfig::NGHTTP2)
 conclave_optimize_barely(conclave_runner)
 
-# The script is a file of its own, so that ShellCheck reads it.
+# The script is a separate file, so that ShellCheck checks it.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS rollout/reboot_if_needed.sh)
 file(READ rollout/reboot_if_needed.sh script)
 file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/generated/reboot_if_needed.inc CONTENT "R\"sh(@script@)sh\"" @ONLY)

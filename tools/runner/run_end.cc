@@ -14,7 +14,7 @@ namespace conclave::runner {
 namespace {
 
 // Returns the signal that killed the command, or 0. A shell exits with 128 + N if signal N kills
-// its child. Programs also use such statuses for other purposes, so only the usual signals count.
+// its child. Programs also use these statuses for other purposes, so only the usual signals count.
 int fatal_signal(int wait_status) {
   if (WIFSIGNALED(wait_status)) return WTERMSIG(wait_status);
   const int signal = WEXITSTATUS(wait_status) - 128;

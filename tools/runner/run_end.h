@@ -28,11 +28,13 @@ struct Report {
   std::string line{};  // a message for stderr; may be empty
 };
 // Returns the outcome and the message for a command's end. `lost` names a lock or permit that was
-// lost, such as "the lock deploy". `handed_over` names one that is handed over. Both may be empty.
+// lost, such as "the lock deploy". `handed_over` names a lock that is handed over. Both may be
+// empty.
 Report report_of(const CommandEnd& end, const std::string& command, const std::string& lost,
                  const std::string& handed_over = "");
 // Under `once` and `semaphore`, status 0 means that the work is done. So if a signal stopped the
-// command and it still exited with 0, this returns death by that signal. Otherwise, `outcome`.
+// command and it still exited with 0, this returns death by that signal. Otherwise it returns
+// `outcome`.
 Outcome outcome_of_work(const CommandEnd& end, const Outcome& outcome);
 // Returns the outcome and the message for a failure to acquire `what`. After a timeout, it calls
 // `obstacle` for a text that names the current holder. `obstacle` may return "".

@@ -73,7 +73,7 @@ Certificate unsigned_certificate(EVP_PKEY* key, const std::string& name, std::ti
 
 Result<std::string> sign(X509* certificate, X509* issuer, EVP_PKEY* key) {
   X509_set_issuer_name(certificate, X509_get_subject_name(issuer));
-  // Without a digest, OpenSSL takes the one that suits the key.
+  // Pass no digest, so that OpenSSL chooses a digest that suits the key.
   if (X509_sign(certificate, key, nullptr) <= 0)
     return Error{Errc::invalid_argument, "its key cannot sign"};
   return text_of(certificate);

@@ -67,8 +67,8 @@ ClientOptions with_timeouts(ClientOptions client, const InstallOptions& options)
   return client;
 }
 
-// Waits while the server is starting, or is queued to start, as just after a boot. Returns false if
-// it is stopped.
+// Waits while the server is starting or is queued to start, as happens just after a boot. Returns
+// false if the server is stopped.
 bool await_server(const Url& url) {
   const RunProgram is_on_its_way{{"sh", "-c",
                                   "systemctl show conclaved -p ActiveState -p Job 2> /dev/null | "

@@ -109,8 +109,8 @@ void add_client(std::vector<Change>& changes, const Bundle& bundle, const HostFa
   changes.emplace_back(RunProgram{{"systemctl", "daemon-reload"}, /*is_quiet=*/true});
 }
 
-// With `auto`, a fresh host joins the others if they run, and founds the cluster only if all are
-// fresh. A host that has been a member of a changed cluster never founds one.
+// With `auto`, a new host joins running members, and creates the cluster only if all members are
+// new. A former member of a cluster whose membership has changed never creates a cluster.
 const char* cluster_state_for(const Site& site, const Member& own, const HostFacts& host) {
   const std::string present = settings_in(host.server_settings)["CONCLAVE_INITIAL_CLUSTER_STATE"];
   if (present == "new" && !site.has_changed) return "new";  // for a founder behind NAT
@@ -204,7 +204,7 @@ Settings member_settings(const Bundle& bundle, const HostFacts& host) {
   if (host.server_setting("INITIAL_AUTH").empty()) settings["CONCLAVE_INITIAL_AUTH"] = "true";
   if (!bundle.revocations.entries().empty() && host.server_setting("REVOCATION_FILE").empty())
     settings["CONCLAVE_REVOCATION_FILE"] = host.revocations_path();
-  // A renewal keeps what the operator has changed.
+  // When certificates are renewed, keep the settings that the operator may have edited.
   if (is_configured_as(own, host)) return settings;
   Member listener = own;
   if (!is_bindable_host(own.host) || !host.has_member_address)
@@ -237,7 +237,7 @@ void add_systemctl(std::vector<Change>& changes, const HostFacts& host,
 void add_server_start(std::vector<Change>& changes, const HostFacts& host, bool is_running) {
   if (!host.is_server_enabled) add_systemctl(changes, host, {"enable", "--quiet", "conclaved"});
   if (is_running || !host.has_systemctl) return;
-  // systemd refuses a start soon after five failed ones. The reset fails if the unit is not loaded.
+  // systemd refuses to start a unit after five failures. Resetting fails if the unit is not loaded.
   changes.emplace_back(
       RunProgram{{"sh", "-c", "systemctl reset-failed conclaved 2> /dev/null; true"},
                  /*is_quiet=*/true});

@@ -174,7 +174,7 @@ Result<void> Issuer::ensure_authority(bool is_new) {
   if (!certificate) return refusal(directory.string() + ": " + certificate.error().message);
   authority.certificate = *certificate;
   site.has_own_authority = true;
-  // Write the site first. After a crash, a ca.pem without it would look like the user's own CA.
+  // Write the site file first. After a crash, a lone ca.pem would look like the user's own CA.
   if (!site.members.empty()) changes.emplace_back(WriteFile{directory / kSiteFile, site.encode()});
   changes.emplace_back(WriteFile{directory / "ca.pem", *certificate});
   return write(changes);
@@ -401,7 +401,7 @@ Result<void> Issuer::share_revocations(Client& client) {
   const Result<std::vector<std::string>> missing = learn_revocations(client);
   if (!missing) return missing.error();
   if (missing->empty()) return {};
-  // An entry that was added offline has not been checked against the running members yet.
+  // A revocation that was added offline has not been checked against the running members yet.
   const Result<std::vector<MemberResponse>> responses = ask_members(client, site);
   if (!responses) return responses.error();
   for (const std::string& entry : *missing) {
@@ -413,11 +413,11 @@ Result<void> Issuer::share_revocations(Client& client) {
       role.set_name(entry);
       const auto added = client::call<api::RoleAddCall>(client, role);
       if (added) continue;
-      // A member that knows the entry may have added it meanwhile.
+      // A member that knows the revocation may have added it to the store meanwhile.
       const Result<std::vector<std::string>> rest = learn_revocations(client);
       if (rest && std::ranges::count(*rest, entry) == 0) continue;
       const Error& error = added.error();
-      // A refusal with a known reason, such as a missing permission, is not about this entry.
+      // A refusal with a known reason, such as a missing permission, is not about this revocation.
       if (!rest || error.code != Errc::refused || error.reason != ErrorReason::none) {
         return Error{error.code, formatted("the cluster has not taken {} from {}: {}", entry,
                                            (directory / kRevocationsFile).string(), error.message)};
@@ -429,7 +429,7 @@ Result<void> Issuer::share_revocations(Client& client) {
                .append(" is withdrawn, and its certificates stay valid until you repeat conclave "
                        "setup revoke NAME: ")
                .append(objection));
-    // Remove the entry from the bundles too, because a member would enforce it without any check.
+    // Remove the revocation from the bundles too, or a member would enforce it without any check.
     if (Result<void> done = withdraw_revocations({entry}); !done) return done;
   }
   return {};

@@ -40,7 +40,7 @@ class Issuer {
   // Returns `done`. On success, it prints `hint`, or says that there was nothing to do.
   Result<void> finish(Result<void> done, const std::string& hint) const;
 
-  // Makes a missing CA if `is_new` or if a run was interrupted. Otherwise checks that it can sign.
+  // Creates a missing CA if `is_new`, or after an interrupted run. Checks an existing CA's key.
   Result<void> ensure_authority(bool is_new);
   // Saves `site` in the file `cluster`, unless its members were taken from --endpoints.
   Result<void> write_site();

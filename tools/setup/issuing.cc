@@ -68,7 +68,7 @@ Result<std::vector<Permission>> give_permissions(
   return issuer.is_dry_run ? permissions : grant_permissions(client, role, wanted);
 }
 
-// Decides who the members are, for a directory that has a cluster already.
+// Decides on the list of members, if the CA's directory already describes a cluster.
 Result<void> settle_members(Issuer& issuer, const std::vector<Member>& named, bool is_for_restore) {
   Result<Client> client = Error{Errc::unavailable, "the cluster does not answer"};
   if (std::ranges::any_of(issuer.site.members, is_open, &Member::client_url))
@@ -111,7 +111,7 @@ Result<void> make_authority_file_public(Issuer& issuer) {
   const std::filesystem::path key = issuer.directory / "ca.key";
   std::vector<Change> changes{
       WriteFile{issuer.directory / ("ca.pem.original-" + hex(crc32c(text))), text, kPrivate}};
-  // If ca.key is a link to ca.pem, it would lose the key together with that file.
+  // If ca.key is a link to ca.pem, stripping ca.pem would also remove the key from ca.key.
   std::error_code absent;
   if (std::filesystem::equivalent(key, certificate, absent))
     changes.emplace_back(WriteFile{
@@ -324,7 +324,7 @@ Result<void> renew_certificates(IssuingOptions options) {
     if (!has_site) issuer->site = former.site;
     // Skip revoked hosts, because the revocation would not cover a new certificate.
     if (!done || is_revoked(*issuer, text) || issuer->site.members.empty()) continue;
-    // Recreate a deleted bundle only when due. A new one would hide the installed one's expiry.
+    // Recreate a deleted bundle only when renewal is due, or it would hide the old expiry date.
     const tls::Validity validity = tls::validity_of_chain(text);
     const bool is_due = validity.expires_soon(std::time(nullptr)) || validity.not_before < ca_start;
     if (former.name.empty() && !is_due) continue;

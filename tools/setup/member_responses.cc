@@ -77,7 +77,7 @@ Result<std::vector<MemberResponse>> ask_members(Client& client, const Site& site
 }
 
 std::string objection_to(const std::string& entry, const std::vector<MemberResponse>& responses) {
-  // A member that enforces the entry already will add it to the store by itself.
+  // A member that already enforces the revocation will add it to the store by itself.
   const auto enforces = [&](const MemberResponse& one) {
     return one.report && std::ranges::count(one.report->entries, entry) > 0;
   };

@@ -51,7 +51,7 @@ Result<void> remove_from_cluster(Issuer& issuer, Client& client, const Member& m
   removal.set_id(found->id);
   if (issuer.is_dry_run) return {};
   auto removed = change_members<api::MemberRemoveCall>(client, removal, listed.size() == 2);
-  // If the request went to the member that is removed, the others may stop it before it answers.
+  // If the request went to the member being removed, that member may stop before it responds.
   if (!removed && removed.error().code == Errc::unknown_outcome) {
     removed = change_members<api::MemberRemoveCall>(client, removal, listed.size() == 2);
     if (!removed && removed.error().code == Errc::not_found) return {};

@@ -53,7 +53,7 @@ Result<Site> with_additional_member(const Site& site, const Member& member) {
 }
 
 // A member and its successor may have the same name and address. The cluster's list then looks the
-// same before and after the replacement, and only the directory can tell which it is.
+// same before and after the replacement, so use the record in the CA's directory.
 bool is_replaced_already(const Site& site, const MemberRequest& request, bool is_running) {
   if (site.replaced_names.contains(request.former_name))
     return is_running || request.is_only_if_needed;
@@ -107,8 +107,8 @@ MembershipPlan plan_adoption(const Site& site, const std::vector<ListedMember>& 
 }
 
 Result<void> check_request(const Site& site, const MemberRequest& request) {
-  // Refuse to grow a cluster that has always had one member. On etcd, adding a second member loses
-  // the quorum until it runs, which is worth it only if the other members were lost.
+  // Refuse to grow a cluster that has always had one member. On etcd, the cluster has no quorum
+  // until the second member runs. The risk is justified only when lost members are replaced.
   if (site.members.size() > 1 || was_member(site, request.former_name) ||
       (request.former_name.empty() && !site.former_members.empty()))
     return {};
@@ -124,7 +124,7 @@ Result<MembershipPlan> plan_member(const Site& site, std::vector<ListedMember> l
   bool is_pending = false;
   for (ListedMember& one : listed) {
     if (!one.name.empty() || !has_peer_url_of(one, successor)) continue;
-    // A member of the directory that has not started yet keeps its place unless it is replaced.
+    // Keep a known member that has not started yet, unless it is being replaced.
     const std::optional<Member> known = member_for(one, site);
     if (known && known->name != successor.name && known->name != former_name) continue;
     one.name = successor.name;

@@ -122,7 +122,7 @@ Result<std::optional<std::vector<std::string>>> roles_of(Client& client, const s
 
 Result<bool> is_authentication_on(Client& client) {
   if (const auto status = client::call<api::AuthStatusCall>(client, {})) return status->enabled();
-  // etcd 3.4 has no such call, but its refusal of a login without a name tells the same.
+  // etcd 3.4 has no AuthStatus call. Try an empty login, whose error shows if authentication is on.
   const auto login = client::call<api::AuthenticateCall>(client, {});
   if (login || login.error().reason == ErrorReason::login_refused) return true;
   if (login.error().reason == ErrorReason::authentication_off) return false;

@@ -31,7 +31,7 @@ Error with_nothing_changed(const Error& error) {
 Result<void> list_data_directory(RestoreFacts& facts, const RestoreTarget& target) {
   facts.entries.clear();
   const std::filesystem::path data = target.host.data_directory();
-  // The restore gives both directories to the server's user.
+  // Check both directories, because the restore makes the server's user their owner.
   for (const std::string& path : {data.string(), target.member.wal_dir}) {
     if (Result<void> checked = server::check_links_to(path); !checked) return checked;
   }
@@ -62,7 +62,7 @@ RestoreFacts::Names former_peer_urls(const HostFacts& former, const tls::Files& 
       urls.insert(one.peer_urls.begin(), one.peer_urls.end());
   };
   const std::filesystem::path directory = former.data_directory() / "store";
-  // Opening a store that is not there would make one.
+  // Check that the store exists, because opening a missing store would create it.
   if (std::error_code absent; std::filesystem::exists(directory / "data.mdb", absent)) {
     const server::AsDataOwner as_owner(former.data_directory(), /*is_repair=*/false);
     const auto store = lmdb::Store::open(directory);
@@ -191,7 +191,7 @@ Result<void> restore_member(const RestoreOptions& options, const HostFacts& form
                             const RestoreTarget& target) {
   Result<RestoreFacts> facts = gather_restore_facts(options, former, target);
   if (!facts) return with_nothing_changed(facts.error());
-  // The run that only offers an id touches no data, so the server may go on serving.
+  // Without an id, this run only prints an id and changes no data, so the server may keep running.
   if (options.id.empty()) facts->is_server_running = false;
   const std::time_t time = std::max(former.now, earliest_id_time(*facts, former.now));
   const std::string id =

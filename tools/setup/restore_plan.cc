@@ -22,7 +22,7 @@ std::string setting_or(const HostFacts& host, const std::string& name,
   return value.empty() ? fallback : value;
 }
 
-// The fallbacks are those of the package's standalone server.
+// Missing settings default to the values of the package's standalone server.
 Result<server::NodeOptions> configured_member(const HostFacts& host) {
   const std::string file = host.server_settings_path();
   server::NodeOptions member;
@@ -55,7 +55,7 @@ bool stays_in_place(const std::string& name) {
          name == "lost+found" || name.starts_with(kFormerDataPrefix);
 }
 
-// An interrupted restore has moved a part of the former data, and the rest must follow that part.
+// If an interrupted restore has moved part of the old data, move the rest to the same folder.
 std::string folder_for_former_data(const RestoreFacts& facts) {
   int last = 0;
   for (const auto& [name, inside] : facts.entries) {
@@ -79,7 +79,7 @@ std::time_t last_bump_time(const RestoreFacts& facts) {
 // Rejects a reused id, because a second restore with it would repeat the same fencing tokens.
 Result<void> check_unused(const std::string& id, std::time_t time, const RestoreTarget& target,
                           const RestoreFacts& facts) {
-  // No server has run on the data of an unfinished restore.
+  // An unfinished restore may reuse its id, because no server has run on its data.
   if (facts.marked_id == id) return {};
   if (time < earliest_id_time(facts, target.host.now)) {
     const std::string& last = facts.marked_id.empty() ? facts.recorded_id : facts.marked_id;
@@ -163,7 +163,7 @@ Result<RestoreTarget> restore_target(const Bundle* bundle, const HostFacts& host
   if (bundle != nullptr) {
     if (bundle->kind != Bundle::Kind::member) return refusal("the bundle is not a member's");
     // The printed command names one member's bundle, and may be pasted on another member. --force
-    // does not pass this check, because a site with forwarded addresses needs that flag everywhere.
+    // does not skip this check, because sites with forwarded addresses always need --force.
     const std::string own_name = host.server_setting("NAME");
     if (own_name != bundle->name && bundle->site.find(own_name) != nullptr &&
         !host.server_setting("INITIAL_CLUSTER").empty()) {
@@ -209,7 +209,7 @@ std::vector<Url> left_out_members(const RestoreTarget& target, const HostFacts& 
   urls.insert(facts.snapshot.peer_urls.begin(), facts.snapshot.peer_urls.end());
   urls.insert(facts.former_peer_urls.begin(), facts.former_peer_urls.end());
   if (const Result<server::NodeOptions> before = configured_member(former)) {
-    // The restore stops this host's own server.
+    // Leave out this host's own server, because the restore stops it.
     for (const std::string& own : before->peer_urls) urls.erase(own);
   }
   for (const std::string& url : configured_peer_urls(target.host)) urls.erase(url);
@@ -258,7 +258,7 @@ std::vector<Change> plan_exchange(const std::string& id, const RestoreTarget& ta
   for (const char* name : {"log", "store", "member"})
     changes.emplace_back(MoveFile{target.unpacked() / name, data / name});
   changes.emplace_back(RemovePath{target.unpacked()});
-  // A log on another disk names its data directory, so that the server notices if that is missing.
+  // Store the data directory's path with a separate log, so the server notices a missing directory.
   if (!target.member.wal_dir.empty())
     changes.emplace_back(data_file(data / "log/data-directory", data));
   changes.emplace_back(WriteFile{host.server_settings_path(), host.server_settings});
@@ -290,7 +290,7 @@ Result<RestorePlan> plan_restore(const std::string& id, const RestoreTarget& tar
   }
   if (Result<void> good = check_unused(id, *time, target, facts); !good) return good.error();
   plan.warnings = risks_of(*time, target, facts);
-  // All risks are named at once, since --force accepts all of them.
+  // Name all risks at once, because --force accepts all of them.
   if (!plan.warnings.empty() && !is_forced)
     return refusal(joined(plan.warnings, "; also, ") + ". To go on regardless, add --force");
   // Only warn here, because a silent member is usually lost, and the old data is often damaged.
@@ -303,7 +303,7 @@ Result<RestorePlan> plan_restore(const std::string& id, const RestoreTarget& tar
   if (facts.is_server_running && !host.has_systemctl)
     return refusal("conclaved is running, and systemd does not manage it; stop it first");
   plan.stop.emplace_back(data_file(target.mark(), id + "\n"));
-  // With the tarball, these files include the unit that is stopped next.
+  // Install the files first. With the tarball, they include the systemd unit that is stopped next.
   plan.stop.append_range(target.files);
   add_systemctl(plan.stop, host, {"stop", "conclaved"});
   plan.exchange = plan_exchange(id, target, facts);

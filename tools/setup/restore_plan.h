@@ -69,8 +69,8 @@ struct RestoreFacts {
   std::vector<std::string> running_outsiders{};  // former members that still run, and could serve
 };
 
-// Returns the members that the new cluster lacks, although the snapshot, the former data or the
-// former settings list them.
+// Returns the members that are missing from the new cluster, but are listed in the snapshot, the
+// old data or the old settings.
 std::vector<Url> left_out_members(const RestoreTarget& target, const HostFacts& former,
                                   const RestoreFacts& facts);
 // Returns the earliest time that a new restore id may have, which is just after the last restore.

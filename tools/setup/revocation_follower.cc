@@ -53,7 +53,7 @@ std::jthread follow_revocations(Client& client, const tls::Files& files, const s
     // Ask every endpoint, because a partitioned member still responds but may lack a revocation.
     for (const std::string& endpoint : client.options().endpoints)
       take(client::call_at<api::StatusCall>(client, endpoint, {}, options));
-    // Only an ordinary call checks that a learned address still belongs to this cluster.
+    // Also try an ordinary call, which checks that an auto-synced address is still in this cluster.
     if (!has_response && client.options().auto_sync_interval.count() > 0)
       take(client::call<api::StatusCall>(client, {}, options));
     if (!has_response) warn("cannot learn of revoked certificates while no member answers");
@@ -64,7 +64,7 @@ std::jthread follow_revocations(Client& client, const tls::Files& files, const s
       if (roles) gate.enforce(tls::RevocationList({roles->roles().begin(), roles->roles().end()}));
       const bool lacks_permission = !roles && is_refusal(roles.error());
       rounds_to_wait = lacks_permission ? 300 : 4;
-      // A member of etcd answers Status without a quorum, but lists no roles then.
+      // etcd responds to Status even without a quorum, so wait until it has listed the roles.
       if (roles || !machine::is_transient(roles.error().code)) is_known = true;
       if (lacks_permission) {
         warn(
@@ -75,7 +75,7 @@ std::jthread follow_revocations(Client& client, const tls::Files& files, const s
     }
     if (const auto all = gate.list(); !kept.empty() && all->entries() != saved.entries()) {
       const Result<void> done = replace_durably(kept, all->encode(), 0644);
-      // The agent creates its directory after the first attempt, so a missing one is no error.
+      // Ignore a missing directory, because the agent creates it only after the first attempt.
       if (!done && exists(kept.parent_path() / ".", unknown))
         warn("revocations cannot be saved: " + done.error().message);
     }

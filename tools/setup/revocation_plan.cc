@@ -45,8 +45,8 @@ Result<RevocationPlan> plan_revocation(const RevocationRequest& request, const S
                                        const tls::RevocationList& earlier) {
   const std::string& machine = request.machine;
   RevocationPlan plan{earlier};
-  // Other tools do not date their certificates back, so the margin would spare their latest ones.
-  // The administrator still needs the margin, because that certificate's successor is used at once.
+  // Other tools do not backdate certificates, so the margin would leave their newest ones valid.
+  // Keep the margin for the administrator, whose new certificate is used at once.
   const bool has_margin = !request.is_users_authority || machine == kAdministratorName;
   const std::time_t cutoff = request.now - (has_margin ? kCutoffMargin_s : 0);
   if (has_margin && request.is_users_authority) {

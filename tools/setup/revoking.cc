@@ -161,14 +161,14 @@ void spare_member(std::vector<IssuedCertificate>& record, const Issuer& issuer,
 }
 
 bool is_users_authority(const Issuer& issuer) {
-  // The directory of `setup certificate` has no site, so only the CA's name tells who has made it.
+  // `setup certificate` stores no site file, so only the CA's name shows whether `setup` made it.
   const Result<std::string> signer = signing_certificate(issuer.authority);
   const auto facts = tls::facts_in(signer ? *signer : "");
   return !issuer.site.has_own_authority && !(facts && facts->name == kAuthorityName);
 }
 
-// Decides on the entries, and writes them into the directory. `client` is null if the cluster does
-// not answer.
+// Chooses the revocations, and writes them to the CA's directory. `client` is null if the cluster
+// is unreachable.
 Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest request,
                                bool is_forced) {
   const std::string& name = request.machine;
@@ -183,7 +183,7 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
   if (!address.empty() && address != listed_host && !has_host(address)) {
     const std::string doubt =
         formatted("the CA's directory knows no certificate of {} for {}", name, address);
-    // Release 0.5 did not record certificates, and after a renewal has_record_gaps cannot tell.
+    // Release 0.5 did not record certificates, and a renewal hides the gap from has_record_gaps.
     const auto is_renewed = [&](const Member& member) {
       return std::ranges::count_if(issuer.record, [&](const IssuedCertificate& one) {
                return one.machine == member.name &&
@@ -230,8 +230,8 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
   if (spares) spare_member(record, issuer, *listed, has_host(listed_host), *responses);
   const bool is_known = request.has_user || !request.hosts.empty() || name == kAdministratorName ||
                         std::ranges::count(record, name, &IssuedCertificate::machine) > 0;
-  // A restore on new hosts leaves the list of members as it is, so only the certificates show
-  // that another host has had this name and address.
+  // A restore onto new hosts does not change the member list. So only the certificates show that
+  // another host has had this name and address.
   const bool has_earlier_key = std::ranges::any_of(record, [&](const IssuedCertificate& one) {
     return one.machine == name && !one.facts.hosts.empty() &&
            issuer.revocations.covering(one.facts).empty();
@@ -280,9 +280,9 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
   return issuer.write_revocations();
 }
 
-// The workstation's own certificate is among the administrator's, and connect() renews it. If this
-// host's clock is far ahead, the members find the new certificate not yet valid. The revocation
-// is then taken back, so that the administrator is not locked out.
+// Revoking the administrator also revokes our own certificate, so connect() renews it. If this
+// host's clock is far ahead, the members reject the new certificate as not yet valid. The
+// revocation is then withdrawn, so that the administrator is not locked out.
 Result<Client> reconnect_as_administrator(Issuer& issuer, const tls::RevocationList& earlier) {
   Result<Client> client = issuer.connect();
   if (client) return client;
@@ -336,7 +336,7 @@ Result<void> revoke_host(const IssuingOptions& options, const std::string& machi
   Result<Client> client = issuer->connect_and_reconcile();
   if (!client && (issuer->site.members.empty() || issuer->authority.certificate.empty()))
     return client.error();
-  // An entry that an earlier command has left behind must not make this revocation fail.
+  // An invalid revocation that an earlier command left behind must not make this command fail.
   issuer->withdrawn_count = 0;
   const tls::RevocationList earlier = issuer->revocations;
   const bool is_skipped = options.is_only_if_needed && revokes_name(earlier, name);

@@ -12,9 +12,9 @@ namespace conclave {
 void wake_grpc_timers_after_clock_step() {
   using std::chrono::nanoseconds;
   constexpr std::chrono::milliseconds kStepMin{50};
-  // Only a step changes the difference between these two clocks. The first call counts as a step,
-  // because one may have come since gRPC began. gRPC has a second timer thread, which this does not
-  // wake. It times only the pauses between attempts to connect, and our own timers end those.
+  // Detect a step of the wall clock: nothing else changes the offset between these two clocks. The
+  // first call counts as a step, because the clock may have been set since gRPC started. gRPC's
+  // second timer thread is not woken. It times only reconnect pauses, which our own timers end.
   static std::atomic<nanoseconds> known_offset{};
   const nanoseconds offset = std::chrono::system_clock::now().time_since_epoch() -
                              std::chrono::steady_clock::now().time_since_epoch();

@@ -21,7 +21,7 @@ class ConditionVariable : std::condition_variable {
   using std::condition_variable::notify_one;
   using std::condition_variable::wait;
 
-  // These two may return early without a reason.
+  // These two methods may return early (a spurious wake-up).
   void wait_until(Lock& lock, Clock::time_point deadline);
   void wait_for(Lock& lock, Clock::duration length) { wait_until(lock, Clock::now() + length); }
 
@@ -38,7 +38,7 @@ class ConditionVariable : std::condition_variable {
   }
 };
 
-// The same in the place of std::condition_variable_any: a stop request also ends a wait.
+// Like ConditionVariable, but replaces std::condition_variable_any: a stop request ends a wait.
 class StoppableConditionVariable {
  public:
   using Clock = ConditionVariable::Clock;
@@ -66,7 +66,7 @@ class StoppableConditionVariable {
   // Returns false, without releasing `lock`, if the stop or the deadline has come already.
   bool wait_once(Lock& lock, const std::stop_token& stop, Clock::time_point deadline);
 
-  // Whoever requests the stop may hold the waiter's mutex, so the notification needs another one.
+  // The thread that requests the stop may hold the waiter's mutex, so use a separate mutex.
   std::mutex mutex_;
   ConditionVariable changed_;
 };

@@ -12,7 +12,7 @@
 namespace conclave {
 namespace {
 
-// A lookup of a briefly missing name may hang while a new one would succeed, so retry after this.
+// Retry a lookup after this long. If a name was briefly missing, the old lookup may still hang.
 constexpr Duration kLookupTimeout = std::chrono::seconds(2);
 
 bool has_chosen_resolver() {
@@ -25,7 +25,7 @@ Error lookup_failure(const std::string& host, const std::string& cause) {
   return {Errc::unavailable, "DNS resolution failed for " + host + ": " + cause};
 }
 
-// A target has one family, so IPv4 addresses beside IPv6 ones are written in their mapped form.
+// A gRPC target has one address family, so in a mixed list, IPv4 addresses are mapped to IPv6.
 std::string target_of_addresses(const std::vector<SocketAddress>& addresses) {
   const bool has_ipv6 = std::ranges::count(addresses, AF_INET6, &SocketAddress::family) > 0;
   std::string list;

@@ -21,8 +21,8 @@ class DialTarget {
   static std::string by_name(const std::string& host, std::uint16_t port);
 
   bool is_name() const { return is_name_; }  // false for an address or a local socket
-  // Starts a lookup, unless the last one began within `pause`, or within 2 s and still runs. A name
-  // that is left to gRPC is looked up only with `needs_ips`.
+  // Starts a lookup, unless the last lookup began within `pause`, or began within 2 s and still
+  // runs. If gRPC resolves the name itself, the lookup starts only with `needs_ips`.
   void refresh(Duration pause = {}, bool needs_ips = false);
   bool is_looking_up() const { return lookups_.is_busy(); }
   // Returns the target. A failed lookup keeps the last known addresses. Errors: unavailable.
@@ -41,8 +41,9 @@ class DialTarget {
 };
 
 // gRPC always connects to the first address that accepts, even if the member there has no leader.
-// This returns the address to try at this turn instead, or "" if there are fewer than two. The
-// order of `ips` does not matter, because name servers shuffle their responses.
+// This function rotates through the addresses instead, and returns the next to try, or "" if there
+// are fewer than two. The order of `ips` does not matter, because name servers shuffle their
+// responses.
 std::string address_in_turn(std::vector<std::string> ips, std::uint64_t turn);
 
 }  // namespace conclave

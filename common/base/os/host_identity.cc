@@ -93,8 +93,8 @@ std::string_view suffix_of_installation(std::string_view text) {
   if (before == std::string_view::npos) return {};
   const std::string_view suffix = text.substr(before);
   const bool is_hexadecimal = suffix.find_first_not_of("-0123456789abcdef") == suffix.npos;
-  // A caller may name its host by a UUID, which ends in groups of 4 and 12 hexadecimal digits.
-  // Those groups are no checksum, and two hosts can share them. So only the whole UUID counts.
+  // A caller may name its host by a UUID, which ends in groups of 4 and 12 hexadecimal digits. The
+  // groups are not a checksum, and two hosts can share them. So compare the whole UUID.
   const bool is_uuid = last - before == 5 && text.size() - last == 13;
   return is_hexadecimal && suffix.size() >= kSuffixMin && !is_uuid ? suffix : "";
 }

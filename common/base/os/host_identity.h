@@ -42,7 +42,8 @@ struct NetworkLink {
 };
 
 // Identifies the host on which a process runs. A candidate stores this, so that its next process
-// can tell whether the earlier one ran here, or may be alive on another host with the same name.
+// can tell whether the earlier process ran here, or may be alive on another host with the same
+// name.
 struct MachineIdentity {
   // A digest of /etc/machine-id and of the network cards' addresses, because copies of a virtual
   // machine often share that file.

@@ -13,8 +13,8 @@
 namespace conclave {
 
 // Calls resolve_host() on a few threads, so that a name server that hangs holds up nothing else.
-// The C library cannot end a lookup early, so the destructor leaves running ones behind. There is
-// no thread while no lookup runs. Thread-safe; only await_responses() blocks.
+// The C library cannot end a lookup early, so the destructor does not wait for lookups. There is no
+// thread while no lookup runs. Thread-safe; only await_responses() blocks.
 class HostLookups {
  public:
   struct Answer {
@@ -33,10 +33,10 @@ class HostLookups {
   HostLookups(const HostLookups&) = delete;
   HostLookups& operator=(const HostLookups&) = delete;
 
-  // An urgent lookup goes before all that wait for a thread.
+  // An urgent lookup goes to the front of the queue.
   void ask(std::string host, bool is_urgent = false);
   std::vector<Answer> take_responses() { return await_responses(BootClock::now(), {}); }
-  // Takes the answers as soon as there is one. Returns none at the deadline or at a stop request.
+  // Waits for at least one result, and takes all results. Returns none at the deadline or a stop.
   std::vector<Answer> await_responses(Instant deadline, const std::stop_token& stop);
   // Whether a lookup waits or runs, or an answer has not been taken.
   bool is_busy() const;

@@ -9,8 +9,8 @@
 
 namespace conclave {
 
-// The path without a byte order mark and one line end, unless only the path as given exists.
-// Release 0.1 kept those characters, so the files that it made have them in their names.
+// Strips a byte order mark and one line end from a path, unless only the unstripped path exists.
+// Release 0.1 kept those characters, so they are in the names of the files that it created.
 inline std::string path_as_meant(std::string_view text) {
   const std::string given(text);
   const std::string clean(as_line(text));

@@ -40,13 +40,13 @@ Result<std::vector<SocketAddress>> ask_system(int family, const std::string& hos
                                               std::uint16_t port, int flags) {
   addrinfo hints{};
   hints.ai_family = family;
-  // Without a type, each address would come once for each protocol.
+  // Without a socket type, getaddrinfo() would return each address once per protocol.
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = flags | AI_NUMERICSERV;
   addrinfo* found = nullptr;
   const int error = ::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found);
   if (error != 0) {
-    // A name that exists without an address is an answer, too.
+    // EAI_NODATA means that the name exists but has no address, which is a definite answer too.
     const bool is_response = error == EAI_NONAME || error == EAI_NODATA;
     return Error{is_response ? Errc::not_found : Errc::io, ::gai_strerror(error)};
   }

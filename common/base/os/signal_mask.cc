@@ -11,7 +11,7 @@
 namespace conclave {
 namespace {
 
-// One bit for each signal. sigpending() also reports those that wait for the whole process.
+// Returns one bit per signal. sigpending() would also report signals pending for the process.
 std::uint64_t signals_pending_for_this_thread() {
   std::ifstream status("/proc/thread-self/status");
   std::uint64_t bits = 0;

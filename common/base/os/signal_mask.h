@@ -9,7 +9,7 @@
 namespace conclave {
 
 sigset_t signal_set(std::initializer_list<int> numbers);
-// All signals except faults such as SIGSEGV. If those were blocked, the kernel would end the
+// All signals except faults such as SIGSEGV. If faults were blocked, the kernel would end the
 // process instead of calling the handler.
 sigset_t blockable_signals();
 sigset_t signal_mask_of_this_thread();
@@ -33,8 +33,8 @@ Thread thread_without_signals(Body body) {
   return Thread(std::move(body));
 }
 
-// raise() addresses the calling thread, so in a user's callback it would have no effect. This sends
-// such signals to the process instead.
+// raise() signals the calling thread. The library's threads block all signals, so a raise() in a
+// user's callback would have no effect. This function resends those signals to the process.
 void forward_raised_signals();
 
 }  // namespace conclave

@@ -50,7 +50,7 @@ Result<std::string> with_own_host(const std::string& address,
     if (found) targets.append_range(*found);
     if (!found) error = {Errc::unavailable, url->host + ": " + found.error().message};
   }
-  // Many servers listen only on IPv4, and a route for IPv6 often comes later at a boot.
+  // Prefer IPv4: many servers listen only on IPv4, and at boot the IPv6 route often appears later.
   std::ranges::stable_partition(targets, [](const auto& one) { return one.family() == AF_INET; });
   for (const SocketAddress& target : targets) {
     const UniqueFd probe(::socket(target.family(), SOCK_DGRAM | SOCK_CLOEXEC, 0));

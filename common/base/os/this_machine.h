@@ -22,8 +22,8 @@ Result<std::string> with_own_host(const std::string& address,
 // The IP address of the other end of a TCP connection. Empty if that end has left already.
 std::string peer_ip_of(int fd);
 
-// Whether a result of peer_ip_of() is this host's. Unless it is a loopback address, this asks
-// the kernel for all interfaces.
+// Whether a result of peer_ip_of() is an address of this host. Except for a loopback address, the
+// check asks the kernel for all interfaces.
 bool is_this_machine(const std::string& peer_ip);
 
 }  // namespace conclave

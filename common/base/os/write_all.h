@@ -9,9 +9,9 @@
 
 namespace conclave {
 
-// Writes all bytes, and blocks for as long as that takes: also on a descriptor that was inherited
-// in non-blocking mode, as standard output may be. Returns 0, or the reason for a failure, which
-// errno then has, too.
+// Writes all bytes, and blocks until they are written. It blocks even on a non-blocking descriptor,
+// which an inherited standard output may be. Returns 0, or the error number, which is also left in
+// errno.
 inline int write_all(int file, std::string_view bytes) {
   while (!bytes.empty()) {
     const ssize_t written = ::write(file, bytes.data(), bytes.size());

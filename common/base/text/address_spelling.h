@@ -11,7 +11,7 @@ namespace conclave {
 
 // A host without brackets, in lower case. An IPv6 address gets its shortest form.
 std::string normalized_host(std::string_view host);
-// The same for a text in which an IPv6 address has brackets: a URL, an origin, or HOST:PORT.
+// Like normalized_host(), for a URL, an origin or HOST:PORT, where IPv6 addresses have brackets.
 std::string normalized_address(std::string_view address);
 // Whether the lists name the same addresses, in any order and spelling.
 bool are_same_addresses(const std::vector<std::string>& some,

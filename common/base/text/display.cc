@@ -27,7 +27,7 @@ std::string shell_word(std::string_view word) {
 }
 
 std::string bash_word(const std::string& word) {
-  // In a shell that lacks this form, an escaped quote would end the word.
+  // Write quotes as hex escapes: in a shell without $'…', an escaped quote would end the word.
   return "$'" + absl::StrReplaceAll(absl::CHexEscape(word), {{"\\'", "\\x27"}}) + "'";
 }
 

@@ -9,7 +9,7 @@ namespace conclave {
 
 namespace format_detail {
 
-// All kinds of text become one type, so that few combinations are instantiated.
+// Converts all string types to one type, so that fewer templates are instantiated.
 template <class T>
 using Plain = std::conditional_t<std::is_convertible_v<T, std::string_view>, std::string_view, T>;
 

@@ -77,7 +77,7 @@ inline std::string invisible_character_in(std::string_view text) {
   return {};
 }
 
-// Appends the name of an invisible character to an error, whose quoted input would look correct.
+// Appends the name of an invisible character to an error, since the quoted input looks correct.
 inline std::string naming_invisible_character(std::string text) {
   const std::string name = invisible_character_in(text);
   if (name.empty() || text.find(name) != text.npos) return text;

@@ -12,12 +12,12 @@
 namespace conclave {
 namespace {
 
-// An empty string means that the user has turned the namespace off, so advised commands must too.
+// An empty string means that the user has turned the namespace off. Suggested commands do so too.
 std::optional<std::string> namespace_of_advice;
 
 std::string flag_text(const AdvisedFlag& flag) {
   if (!flag.value) return " " + flag.name;
-  // As a word of its own, a value that begins with a dash could be taken for a flag.
+  // Join a value that begins with a dash to its flag with "=", or it could be taken for a flag.
   return " " + flag.name + (flag.value->starts_with('-') ? "=" : " ") + shell_word(*flag.value);
 }
 
@@ -47,7 +47,7 @@ std::string advised_command(std::string_view verb, const std::vector<std::string
   std::optional<std::string> chosen = namespace_of_advice;
   if (!key_namespace.empty()) chosen = key_namespace;
   std::string command = "conclave";
-  // Roles belong to the whole cluster.
+  // Role commands get no namespace flag, because roles belong to the whole cluster.
   if (chosen && !verb.starts_with("role ")) {
     command += flag_text({"--namespace", chosen});
     if (is_bare_namespace(*chosen)) command += " --bare-namespace";
@@ -57,7 +57,7 @@ std::string advised_command(std::string_view verb, const std::vector<std::string
   for (const std::string& operand : operands) operand_words += " " + shell_word(operand);
   std::string flag_words;
   for (const AdvisedFlag& flag : flags) flag_words += flag_text(flag);
-  // Anybody who may write can choose a name, which must not become a flag of the command.
+  // Any user with write access can choose a name, so the command must not parse a name as a flag.
   const bool has_dash =
       std::ranges::any_of(operands, [](const std::string& word) { return word.starts_with('-'); });
   return command + (has_dash ? flag_words + " --" + operand_words : operand_words + flag_words);

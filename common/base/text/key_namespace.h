@@ -5,14 +5,14 @@
 #include <string_view>
 #include <vector>
 
-// How a client's namespace shows outside the store: in the names of local files, and in advice.
+// How a client's namespace appears in the names of local files, and in commands that we suggest.
 namespace conclave {
 
-// "namespace-staging-7434…": a part of a file's name that no other namespace has. Files are found
-// by it, so it must never change.
+// Returns a tag for file names that is unique to the namespace, such as "namespace-staging-7434…".
+// Existing files are found by this tag, so its format must never change.
 std::string namespace_tag(std::string_view key_namespace);
 
-// True if the namespace ends in a letter or digit, and so overlaps others: "/app" has "/app2/".
+// True if the namespace ends in a letter or digit, and so overlaps others: "/app" covers "/app2/".
 bool is_bare_namespace(std::string_view key_namespace);
 
 // Sets the namespace for advised_command() and full_key(). Call it before any thread starts.

@@ -8,8 +8,8 @@
 
 namespace conclave {
 
-// The first object of its kind in a PEM text; nullptr if there is none, or if it is encrypted. It
-// is all inline, so that only the modules that include it link OpenSSL.
+// Returns the first `Object` in a PEM text, or nullptr if there is none or it is encrypted. The
+// code is inline, so that only the modules that include this header link OpenSSL.
 template <class Object>
 auto first_in_pem(const std::string& text,
                   Object* (*parse)(BIO*, Object**, pem_password_cb*, void*),

@@ -11,7 +11,7 @@ namespace conclave {
 // Only well-formed UTF-16 with a byte order mark is converted. All other bytes stay as they are.
 std::string saved_text(std::string_view bytes);
 
-// Errors: invalid_argument: this result of saved_text() has a zero byte, or is broken UTF-16.
+// Fails with invalid_argument if `text`, from saved_text(), has a zero byte or is broken UTF-16.
 Result<void> check_encoding(std::string_view text);
 
 }  // namespace conclave

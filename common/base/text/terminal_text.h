@@ -14,8 +14,8 @@
 // Keeps untrusted text from controlling the terminal that shows it ("steering" it).
 namespace conclave {
 
-// If `bytes` begin with a control character, or with one that changes the direction of writing or
-// breaks the line, returns its number in Unicode.
+// Returns the code point of the first character if it is a control character, changes the direction
+// of writing, or breaks the line.
 inline std::optional<char32_t> steering_character(std::string_view bytes) {
   const std::size_t size = utf8_character_bytes(bytes);
   if (size == 0) return std::nullopt;  // other encodings, such as Shift JIS, pass unchanged
@@ -37,7 +37,7 @@ inline std::string unicode_escape(char32_t code) {
   return absl::StrCat("\\u", absl::Hex(std::uint32_t{code}, absl::kZeroPad4));
 }
 
-// The text with "?" for each steering character, except for those in `kept`.
+// Replaces each character that steering_character() finds with "?", unless it is in `kept`.
 inline std::string without_steering(std::string_view bytes, std::string_view kept = {}) {
   std::string text;
   while (!bytes.empty()) {
@@ -49,8 +49,8 @@ inline std::string without_steering(std::string_view bytes, std::string_view kep
   return text;
 }
 
-// For an error that shows bad input: its beginning in double quotes. Steering characters and bytes
-// that are not UTF-8 become escapes, so that the reader can see them.
+// Returns the beginning of bad input in double quotes, for an error message. Control characters
+// (see steering_character()) and invalid UTF-8 become escapes, so that the reader can see them.
 inline std::string quoted_excerpt(std::string_view bytes) {
   constexpr std::size_t kLongest = 100;
   std::string text;

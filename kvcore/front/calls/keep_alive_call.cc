@@ -21,7 +21,7 @@ class KeepAliveCall final : public GrpcCall {
       : GrpcCall(std::move(calls), head, Kind::endless),
         credentials_(this->calls().credentials_of(head)) {}
 
-  // A stopping server still responds to the renewals in flight, since no other member will.
+  // A stopping server still responds to the renewals in flight, since no other member can.
   void give_up(api::Refusal reason) override {
     if (reason != api::Refusal::stopped) return end(reason);
     end_after_replies(reason);
@@ -56,7 +56,7 @@ class KeepAliveCall final : public GrpcCall {
     renewal.request.set_id(request.id());  // without unknown fields, which may be long
     hold(in_flight_.size() * kBytesOfRenewal, MemoryKind::retained);
     if (in_flight_.size() + unsent_ >= kInFlightMax) hold_back();
-    // The lease of a client that leaves meanwhile is not renewed.
+    // If the client disconnects during the delay, its lease is not renewed.
     calls().renewal_rounds.add(max_delay, [this, weak = weak_from_this(), &renewal] {
       const auto self = weak.lock();
       if (self != nullptr && !is_ended()) submit(renewal);

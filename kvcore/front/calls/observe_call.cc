@@ -15,7 +15,7 @@
 namespace conclave::front {
 namespace {
 
-// The election's name is held about this often: in the read, the watcher and the leader's keys.
+// The approximate number of copies of the election's name: in the read, the watcher and the keys.
 constexpr std::uint64_t kCopiesOfName = 8;
 
 // Election.Observe: reports the leader and each value that it proclaims. While there is no leader,

@@ -20,9 +20,9 @@ using etcdserverpb::RangeRequest;
 constexpr std::uint64_t kPartBytes = 512 << 10;  // the approximate size of one part
 constexpr std::int64_t kPartKeysMax = 8192;
 
-// KV.RangeStream: sends a range in parts, which the client merges. Each part is read when the
-// previous one is sent, and all at the revision of the first. So no member ever has the whole range
-// in memory. Only the last part contains the number of keys, so only reading that one may count the
+// KV.RangeStream: sends a range in parts, which the client merges. Each part is read after the
+// previous part is sent, at the revision of the first part. So no member ever has the whole range
+// in memory. Only the last part contains the number of keys, so only the last read may count the
 // rest of the range. If the revision is compacted meanwhile, the client starts again.
 class RangeStreamCall final : public GrpcCall {
  public:
@@ -108,8 +108,8 @@ class RangeStreamCall final : public GrpcCall {
     if (is_last_) end({});
   }
 
-  // Sizes the next part from the average key-value size of the last one. Growth is capped, since
-  // large values may follow a run of tiny ones.
+  // Sizes the next part from the average key-value size of the last part. Growth is capped, since
+  // large values may follow many tiny values.
   void adapt(std::uint64_t part_bytes) {
     constexpr std::int64_t kGrowthMax = 8;
     const auto wanted =

@@ -11,8 +11,8 @@
 namespace conclave::front {
 namespace {
 
-// Maintenance.Snapshot. Reads each piece when the previous one is sent, so a client that does not
-// read costs the memory of one piece.
+// Maintenance.Snapshot. Reads each chunk after the previous chunk is sent, so a client that does
+// not read costs the memory of one chunk.
 class SnapshotCall final : public GrpcCall {
  public:
   SnapshotCall(std::shared_ptr<Calls> calls, const Fields& head)
@@ -30,12 +30,12 @@ class SnapshotCall final : public GrpcCall {
   void on_message(std::string_view message) override {
     if (is_asked_) return;
     if (auto read = read_request(message, request_); !read) return end(read);
-    // Reserve memory for the piece being read, and for the copy of the leases and members.
+    // Reserve memory for the chunk being read, and for the copy of the leases and members.
     const std::uint64_t bytes = std::min<std::uint64_t>(16 << 20, calls().budget->bytes_max() / 16);
     if (client().share.retains_too_much()) return end(too_much_retained());
     hold(bytes + decoded_bytes(), MemoryKind::retained);
     is_asked_ = true;
-    // Opening a snapshot copies all leases at once, so allow only one per turn of the event loop.
+    // Opening a snapshot copies all leases at once, so open only one per event loop iteration.
     calls().admission.spend(UINT32_MAX);
     if (!calls().handler.needs_credentials()) return open();
     calls().handler.submit(api::SnapshotRightCall{{&request_, &response_, credentials_.get()}},
@@ -69,7 +69,7 @@ class SnapshotCall final : public GrpcCall {
 
   void read_next() {
     if (pieces_ == nullptr) return;
-    // The callback keeps the pieces alive while another thread reads them.
+    // The callback keeps `pieces_` alive while another thread reads the next chunk.
     pieces_->next([this, self = shared_from_this(), pieces = pieces_](SnapshotPieces::Piece piece) {
       calls().mailbox->run([this, self, piece = std::move(piece)] { take(piece); });
     });

@@ -16,7 +16,7 @@
 
 namespace conclave::front {
 
-// If a batch counted as a long request, its transactions would wait for memory that it holds.
+// A batch must not count as long, or its transactions would wait for memory that the batch holds.
 static_assert(api::kTxnBatchBytesMax < kLongRequestBytes);
 
 // Serves api/txn_batch.h.

@@ -22,7 +22,7 @@ class TxnStreamCall final : public TxnCarrier {
   TxnStreamCall(const std::shared_ptr<Calls>& calls, const Fields& head, OpenTxn open_txn)
       : TxnCarrier(calls, head, Kind::endless, std::move(open_txn)) {}
 
-  // A transaction that has begun is answered first.
+  // If a transaction is running, its response is sent before the stream ends.
   void give_up(api::Refusal reason) override {
     // The client applies this status to its next request, which may be in flight but will not be
     // read. `no_leader` says that nothing was done, while `stopped` leaves the outcome unknown.

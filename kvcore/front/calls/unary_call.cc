@@ -56,7 +56,7 @@ void UnaryCall::on_message(std::string_view message) {
   if (auto read = read_request(message, *request_); !read) return end(read);
   request_bytes_ = decoded_bytes();
   const std::uint64_t passed_bytes = calls().handler.asks_for_room() ? 0 : kBytesOfPassedCall;
-  // The node keeps copies of the request for as long as the call waits.
+  // The node keeps copies of a Lock or Campaign request for as long as the call waits.
   if (waits_for_turn_) return hold(4 * request_bytes_ + passed_bytes, MemoryKind::retained);
   hold(request_bytes_ + passed_bytes,
        is_long_request() ? MemoryKind::arriving : MemoryKind::retained);

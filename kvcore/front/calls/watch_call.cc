@@ -67,9 +67,9 @@ class WatchRoom final : public api::ResponseRoom {
   std::atomic<bool> is_closed_{false};
 };
 
-// Watch. The core delivers a round of responses without waiting for the client. It delivers the
-// next one when all of them are sent and the Pacer allows it. The core encodes the responses, and
-// streams share their bytes.
+// Serves the call Watch. The core delivers a batch of responses without waiting for the client. The
+// next batch comes once all responses are sent and the Pacer allows it. The core encodes the
+// responses, and streams share their bytes.
 class WatchCall final : public GrpcCall {
  public:
   WatchCall(std::shared_ptr<Calls> calls, const Fields& head)
@@ -82,9 +82,9 @@ class WatchCall final : public GrpcCall {
   }
 
  private:
-  // The most requests that may be on their way to the core at a time.
+  // The maximum number of requests that may be in flight to the core.
   static constexpr int kRequestsMax = 64;
-  // Bounds the memory of unsent responses. The core delivers one round at a time, so a stream
+  // Bounds the memory of unsent responses. The core delivers one batch at a time, so a stream
   // should never reach this limit. If it does, the server ends it and the client resumes.
   static constexpr int kUnacknowledgedMax = 4096;
 
@@ -143,13 +143,13 @@ class WatchCall final : public GrpcCall {
     for (api::WatchMessage& message : batch.messages) {
       const std::string id = message.encoded_id();
       std::string head = frame_head(id.size() + message.body->size()) + id;
-      // A shared body is charged in equal parts to its holders, so move it out of the batch.
+      // All holders of a shared body split its memory charge, so the batch must not keep it.
       reply(std::move(head), std::move(message.body));
       ++unacknowledged_;
     }
     if (unacknowledged_ > kUnacknowledgedMax) return end(api::Refusal::too_many_requests);
     if (batch.requests_taken > 0) {
-      // The oldest requests are taken first; their sizes are not known any more.
+      // The size of each request is not recorded, so reduce the total in proportion.
       const int left = std::max(requests_in_flight_ - batch.requests_taken, 0);
       requests_bytes_ = requests_bytes_ * static_cast<std::uint64_t>(left) /
                         static_cast<std::uint64_t>(left + batch.requests_taken);

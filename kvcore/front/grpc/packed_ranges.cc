@@ -143,7 +143,7 @@ class ChunkWriter {
     return chunks_[head].size() + size;
   }
 
-  // Fields may come in any order. The records are the last.
+  // Protobuf allows fields in any order, so the records are written last.
   std::size_t add_range(Message& range, const Records& records) {
     pack_records(range, records);
     const std::size_t rest = chunks_.size();
@@ -176,7 +176,7 @@ class ChunkWriter {
   std::vector<std::string> chunks_;
 };
 
-// The part of `message` that this field holds, if there may be ranges in it.
+// Returns the submessage in field `number`, if that submessage may contain ranges.
 Message* part_with_ranges(Message& message, int number) {
   if (auto* txn = message_as<TxnResponse>(&message)) {
     return number == TxnResponse::kResponsesFieldNumber ? txn->add_responses() : nullptr;

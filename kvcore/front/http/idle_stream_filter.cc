@@ -44,7 +44,7 @@ IdleStreamFilter::Step IdleStreamFilter::take(std::string_view& input) {
   }
 }
 
-// The beginning of a frame's head is held back, since the frame may have to be dropped.
+// Holds back an incomplete frame header, since the frame may have to be dropped.
 IdleStreamFilter::Step IdleStreamFilter::take_split_head(std::string_view& input) {
   const std::size_t copied =
       input.copy(split_head_.data() + split_head_bytes_, kHttp2HeadBytes - split_head_bytes_);
@@ -57,7 +57,7 @@ IdleStreamFilter::Step IdleStreamFilter::take_split_head(std::string_view& input
   return {.has_dropped_reset = frame_type_in(head) == NGHTTP2_RST_STREAM};
 }
 
-// RFC 9113, section 4.1, has the layout of the head.
+// RFC 9113, section 4.1, defines the layout of the frame header.
 bool IdleStreamFilter::begin_frame(std::string_view head) {
   constexpr std::size_t kDroppedPayloadBytes = 4;  // the only valid length for either type
   rest_bytes_ = big_endian_in(head.substr(0, 3));

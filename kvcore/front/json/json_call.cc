@@ -14,7 +14,7 @@ namespace {
 
 // The most bytes that one job translates, and the most JSON that is buffered for the client.
 constexpr std::size_t kJsonPartBytes = 64 << 10;
-// Base64 makes a message a third longer, and JSON may write one character as six.
+// Base64 makes a message a third longer, and a JSON escape may take six bytes per character.
 constexpr std::size_t kTextPerByte = 2;
 
 // Advice for a person whose request lacks a login; empty for any other error.
@@ -29,8 +29,8 @@ std::string login_hint(const api::Outcome& status) {
          "conclave user add NAME && conclave user grant-role NAME ROLE";
 }
 
-// etcd 3.4 has `error` and `code`, 3.6 and later `code` and `message`. Clients compare those texts
-// as a whole, so advice has a field of its own.
+// etcd 3.4 sends `error` and `code`; 3.6 and later send `code` and `message`. Clients compare the
+// error text as a whole, so a hint goes into a separate field.
 std::string json_of_status(const api::Outcome& status) {
   const std::string text = quoted_json(status.text());
   const std::string hint = login_hint(status);

@@ -28,7 +28,7 @@ struct WholeNumber {
   std::uint64_t magnitude = 0;
 };
 
-// Reads a number of JSON that is whole, such as 15, 15.0 or 1.5e1. A double would round it.
+// Parses a JSON number that is an integer, such as 15, 15.0 or 1.5e1. A double would round it.
 std::optional<WholeNumber> whole_number_in(std::string_view text) {
   const bool is_negative = text.starts_with('-');
   if (is_negative) text.remove_prefix(1);
@@ -71,7 +71,7 @@ bool fits(const WholeNumber& number, FieldDescriptor::Type type) {
 }
 
 std::optional<std::string> bytes_in_base64(const std::string& text) {
-  // Abseil would skip blanks as it skips line ends, and take a dot for padding.
+  // Reject these characters here, because Abseil would skip blanks and treat a dot as padding.
   for (const char wrong : {' ', '\t', '\v', '\f', '.'}) {
     if (text.contains(wrong)) return std::nullopt;
   }
@@ -160,14 +160,14 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
     return true;
   }
 
-  // The parser's own text would quote any amount of the request.
+  // The parser's own error message is not used, since it may quote any amount of the request.
   bool parse_error(std::size_t position, const std::string&,
                    const nlohmann::json::exception&) override {
     return fail(formatted("the request is not valid JSON, at byte {}", position));
   }
 
  private:
-  // An object that is open.
+  // A JSON object whose closing brace has not been read yet.
   struct Level {
     const Descriptor* type = nullptr;
     google::protobuf::UnknownFieldSet values;
@@ -191,7 +191,7 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
     return ++depth_ <= kJsonDepthMax ||
            fail(formatted("the request is nested more than {} levels deep", kJsonDepthMax));
   }
-  // Returns whether the level that ends was ignored.
+  // Leaves an object or array. Returns true if it was inside an unknown field, and so was ignored.
   bool ascend() {
     --depth_;
     if (ignored_levels_ == 0) return false;

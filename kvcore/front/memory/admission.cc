@@ -67,7 +67,7 @@ bool Admission::begin_turn() {
   spent_bytes_ = 0;
   if (clients_.empty()) return false;
   bool any = false;
-  // Connections for which this turn has no time left are the first in the next one.
+  // Connections that get no processor time in this loop iteration go first in the next iteration.
   for (std::size_t left = clients_.size(); left > 0 && spent_bytes_ < kBytesPerTurn; --left) {
     std::shared_ptr<Client> client = std::move(clients_.front());
     clients_.pop_front();

@@ -80,7 +80,7 @@ class Admission {
  public:
   // Returns true if the call may proceed at once. Otherwise, on_admitted() is called later.
   bool admit(const std::shared_ptr<Client>& client, Waiter& waiter, Resource resource);
-  // Charges the bytes that inflating or decoding has produced to this turn's Resource::time.
+  // Charges the bytes that inflating or decoding has produced to this iteration's time budget.
   void spend(std::uint64_t bytes) { spent_bytes_ += bytes; }
 
   // Call this once in each turn of the event loop. Returns true if it has admitted a waiting call.

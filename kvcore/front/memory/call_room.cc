@@ -24,8 +24,8 @@ void CallRoom::grew(std::uint64_t bytes, bool is_complete) {
         is_packed_ || (bytes >= kPackedBytesMin && response_.ByteSizeLong() >= kPackedBytesMin);
     if (is_packed_) pack_ranges(response_);
   }
-  // After its first part, a write's response may queue behind the client's other responses. If it
-  // overcommitted the budget meanwhile, they would wait for each other forever.
+  // After its first part, a write's response may queue behind the client's other responses. If the
+  // queued response overcommitted the budget, the responses would wait for each other forever.
   const bool may_queue = !is_complete && charge_.bytes() == 0;
   charge_.set(bytes + object_bytes());
   if (bytes >= kShortBytes && !may_queue) share_.note_growth(&overcommit_, charge_.bytes());

@@ -42,7 +42,7 @@ bool BudgetShare::has_output_room() const {
   return held_.output() < beyond(budget_->output_bytes_max(), budget_->held_.output()) / 2;
 }
 
-// False if the client has many unread responses. It then waits for itself, not for other clients.
+// False if the client has many unread responses, and so is itself the reason why its calls wait.
 bool BudgetShare::is_reading() const {
   return held_.of(MemoryKind::unsent) < budget_->bytes_max_ / 32;
 }

@@ -53,9 +53,9 @@ struct OvercommitRequest {
 // connection gets at most a third of a part, and some memory always remains for a new connection.
 //
 // A response, such as a list of all keys, may be larger than the whole budget. So one response at a
-// time may *overcommit*: it grows without waiting, and is not counted. If its client turns out not
-// to read it and is evicted, the newest waiting response overcommits next. Older waiting responses
-// are passed over, because they probably belong to the same client.
+// time may *overcommit*: it grows without waiting, and is not counted. If its client does not read
+// and is evicted, the newest waiting response overcommits next. Older waiting responses are passed
+// over, because they probably belong to the same client.
 //
 // This class is thread-safe.
 class MemoryBudget {

@@ -13,7 +13,7 @@ namespace {
 constexpr std::uint64_t kBytesOfFewKeys = 16 << 10;
 constexpr std::uint64_t kBytesOfPrevious = 256 << 10;
 constexpr std::uint64_t kBytesOfList = 4 << 20;
-// So large that a connection has only one such call in flight.
+// This reservation is so large that a connection reads users or roles only one call at a time.
 constexpr std::uint64_t kBytesOfAccounts = 64 << 20;
 
 template <class Call, class... Calls>

@@ -18,7 +18,7 @@ RevisionOrder::RevisionOrder(Slots slots) {
     std::vector<SlotNumber>& order = orders_[std::to_underlying(by)].slots;
     order.resize(slots.size());
     std::iota(order.begin(), order.end(), SlotNumber{0});
-    // Most keys are written once, so the first order often serves as the second.
+    // Most keys are written once, so the order by create revision is often correct here too.
     if (by == By::mod) order = orders_.front().slots;
     const auto rank_of = rank_in(slots, by);
     if (!std::ranges::is_sorted(order, {}, rank_of)) std::ranges::sort(order, {}, rank_of);

@@ -48,7 +48,7 @@ class RevisionOrder {
  private:
   struct Order {
     std::vector<SlotNumber> slots;
-    // The ranks of the first and last existing key. With them, most searches need not read entries.
+    // The ranks of the first and last existing key. They save most searches from reading entries.
     std::int64_t lowest = 0;
     std::int64_t highest = 0;
   };

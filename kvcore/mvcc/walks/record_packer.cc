@@ -13,7 +13,7 @@
 namespace conclave::mvcc {
 namespace {
 
-// Small enough for the allocator's cache of each thread.
+// Small enough to be served from the allocator's per-thread cache.
 constexpr std::size_t kPackedChunkBytes = 28 << 10;
 constexpr std::uint8_t kTagOfRecord = etcdserverpb::RangeResponse::kKvsFieldNumber << 3 | 2;
 

@@ -32,7 +32,7 @@ RevisionSearch::RevisionSearch(const etcdserverpb::RangeRequest& request, std::i
 }
 
 bool RevisionSearch::take(const KeyTree::Block& block) {
-  // Sorting a block for fewer keys would cost a short queue more than it saves.
+  // Sorting a block with fewer keys than this would cost more than it saves.
   constexpr std::size_t kKeysMin = 32;
   constexpr std::size_t kWorkOfSorting = 2;  // for each key
   if ((wanted_ == 0 && !filters_) || budget_->spent()) return false;
@@ -49,7 +49,7 @@ bool RevisionSearch::take(const KeyTree::Block& block) {
   unvisited_ += static_cast<std::int64_t>(block.existing.count());
   push({0, block.slots, passing});
   if (!has_changed) return true;
-  // The order knows only the newest versions, so visit each key that was deleted or put since.
+  // `order` has only the newest versions, so visit each key that changed after `revision_`.
   for (const auto slot : block.order->deleted()) {
     if (block.slots[slot].entry->head().modified.main <= revision_) break;
     visit(*block.slots[slot].entry);

@@ -6,8 +6,8 @@
 namespace conclave::mvcc {
 namespace {
 
-// Limits the work for the compares of a writing transaction. It is checked when entries are
-// applied, so it must be equal on all members, or they would refuse different transactions.
+// Limits the work for the compares of a writing transaction. Members check the limit when they
+// apply an entry. It must be equal on all members, or they would refuse different transactions.
 constexpr WalkBudget kComparesMax{.work = 2'000'000, .bytes = 128 << 20};
 
 }  // namespace
@@ -52,7 +52,7 @@ api::Reply<bool> WriteWalk::decide(const LeaseChecker& leases, WalkBudget& budge
   return true;
 }
 
-// Also checks each operation. As in etcd, the client gets the refusal of the first that fails.
+// Also checks each operation. As in etcd, the client gets the first failing operation's error.
 api::Reply<void> WriteWalk::list_operations(const etcdserverpb::TxnRequest& txn,
                                             const LeaseChecker& leases, std::size_t& next_branch) {
   const bool succeeded = compares_ && compares_->branches()[next_branch++];
@@ -110,7 +110,7 @@ class WriteWalk::Responder {
   explicit Responder(const WriteWalk& walk)
       : walk_(walk), before_(walk.store_->current_ - (walk.changes_.count() > 0 ? 1 : 0)) {}
 
-  // The newest revision that the next operation sees, and that the last one's header reports.
+  // The newest revision that the next operation sees. The previous operation's header reports it.
   std::int64_t visible_revision() const { return before_ + (changes_ > 0 ? 1 : 0); }
 
   void fill(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse& response) {

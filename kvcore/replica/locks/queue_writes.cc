@@ -32,7 +32,7 @@ std::optional<Entered> QueueWrites::find(const QueueWrite& write) const {
   return Entered{found->kvs(0).create_revision(), write.revision()};
 }
 
-// The head travels as one message, so its size is limited. The receiver's own records come first.
+// A snapshot's head is one message, so its size is limited. The receiver's records come first.
 void QueueWrites::write_to(SnapshotHead& head) const {
   constexpr std::size_t kBytesMax = 1 << 20;
   std::size_t bytes = 0;

@@ -34,7 +34,7 @@ bool LevelUpgrade::accepts(raft::NodeId peer) const {
   return level == kUnknownLevel || level >= core_.state.membership().level();
 }
 
-// The lowest level of all members, learners included; kUnknownLevel if one is not linked.
+// The lowest level of all members, learners included. kUnknownLevel if any is disconnected.
 Level LevelUpgrade::level_of_all() const {
   const raft::ConfigState& config = core_.state.membership().config();
   Level lowest = core_.options.level;

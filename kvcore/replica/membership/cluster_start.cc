@@ -41,7 +41,7 @@ Result<void> apply(StateMachine& state, const raft::Entry& entry) {
   const Result<StateMachine::Outcome> outcome = state.apply(entry, proposal, nullptr);
   if (!outcome) return outcome.error();
   if (!proposal.has_alone()) return {};
-  // The stored description is newer than the options that the member was first started with.
+  // The member's stored record is newer than the options of its first start, so prefer the record.
   const Alone& alone = proposal.alone();
   const Member given = member_of_record(alone.self());
   const Member* known = state.membership().find(given.id);

@@ -122,7 +122,8 @@ std::string describe_obstacle(const EmptyMember& member, const ListedPeers& peer
 }
 
 // A peer that has received a vote or an entry from this member is past the phase `founding`. So if
-// no peer is past it, this member has no promises to keep, unless those peers were wiped too.
+// no peer is past that phase, this member has never voted or acknowledged an entry, unless the
+// peers were wiped too.
 EmptyStart decide_for_auto(const EmptyMember& member, const ListedPeers& peers) {
   const auto agrees = [&](const ListedPeer& peer) { return founds_same_cluster(member, peer); };
   if (std::ranges::all_of(peers, agrees)) return {};

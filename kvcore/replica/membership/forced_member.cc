@@ -6,8 +6,8 @@
 
 namespace conclave::replica {
 
-// The id of a removed member is not used again, the incarnation of a member's data never changes,
-// and no member returns to an earlier lineage. So those refusals are final.
+// These refusals are final. A removed member's id is never reused, a member's data incarnation
+// never changes, and no member undoes a --force-new-cluster (see Membership::lineage()).
 Result<void, PeerRefusal> check_peer(const Membership& membership, std::uint64_t own_lineage,
                                      const Introduction& caller) {
   if (auto known = check_member(membership, caller.member, caller.data_incarnation); !known) {

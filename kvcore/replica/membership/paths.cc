@@ -97,9 +97,9 @@ void Paths::tick_leader() {
     if (path.arrivals == 0) continue;
     // Raft sends a follower that lacks entries an append after each heartbeat, or a snapshot.
     path.wait = follower->second.match < log.last_index() ? path.wait + tick : Duration();
-    // Use the entries that this follower lacks, which may be committed already through another.
+    // Use the entries that this follower lacks, even if another follower has helped commit them.
     if (peers_[id].hides_chunks) path.grace = time_for_entries_after(follower->second.match);
-    // Creating and loading a snapshot take time, so a wait for a snapshot proves no broken path.
+    // Creating and loading a snapshot take time, so this wait does not prove a broken path.
     if (follower->second.state != raft::ProgressState::snapshot)
       longest = std::max({longest, overdue(id), path.complaint + tick});
     if (path.complaint == Duration()) continue;
@@ -156,7 +156,7 @@ void Paths::tick_follower() {
       2 * overdue(reign_.leader) >= timeout() ? core_.options.tick : -core_.options.tick / 3;
   reign_.blocked_time =
       std::clamp<Duration>(reign_.blocked_time + step, {}, kStallTimeout + timeout());
-  // The count may have risen for an earlier write, while a later one is stuck.
+  // The leader's message count may have risen for one write while a later write is stuck.
   const bool is_unsure = !reign_.has_forwarded && time_for_bytes_ > Duration();
   if (!is_waiting && !is_unsure && !reign_.wants_probe) return;
   const bool is_long = reign_.wants_probe && !is_waiting && probe_pause_ == Duration();

@@ -11,9 +11,10 @@ namespace conclave::replica {
 // down if its paths to a majority are broken.
 //
 // Heartbeats do not prove that a path works, because they are small and have their own connection.
-// So each member counts what it receives from each peer on the bulk lane, and reports the count in
-// heartbeats and their responses. A path is broken if data was sent and the count does not rise.
-// The count still rises with a slow disk or a slow link, because partial messages count too.
+// So each member counts what it receives from each peer on the connection for bulk data, and
+// reports the count in heartbeats and their responses. A path is broken if data was sent and the
+// count does not rise. The count still rises with a slow disk or a slow link, because partial
+// messages count too.
 //
 // Time is counted in ticks, so that a paused process does not blame the network.
 class Paths {

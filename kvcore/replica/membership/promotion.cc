@@ -8,8 +8,8 @@ namespace {
 // A learner may lag by this much, because under load a follower never catches up completely.
 constexpr raft::Index kLagEntriesMax = 1000;
 
-// From its promotion on, every write waits for this member. So it must have the data, and must have
-// run for a while. A member counts as reachable for one election timeout after its last message.
+// Once the learner is promoted, every write waits for it. So the learner must have the data, and
+// must have run for a while. It counts as reachable for an election timeout after its last message.
 bool can_vote(const Core& core, const Contacts& contacts, raft::NodeId learner, Instant now) {
   const raft::ProgressView progress = core.raft.progress().at(learner);
   const bool has_data = progress.state == raft::ProgressState::replicate && !progress.voteless &&

@@ -12,7 +12,7 @@
 // needs no new cluster level.
 namespace conclave::replica {
 
-// The mark is the id's last 28 bits. A random id from an older release has it once in 2^28 times.
+// These last 28 bits of an id hold the mark. One in 2^28 random ids of older releases matches.
 inline constexpr raft::NodeId kLateVoteMask = 0xfffffff;
 inline constexpr raft::NodeId kLateVoteMark = 0x1a7e07e;
 

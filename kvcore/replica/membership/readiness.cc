@@ -60,7 +60,7 @@ std::string Readiness::obstacle() const {
     return "this member has no connection with " + name_of(voter) + " yet, although " +
            name_of(link_to(voter)) + " has one";
   }
-  // A question or its response may be lost, so the wait is limited.
+  // A query about a peer's links, or its response, may be lost. So the wait is limited.
   const bool awaits_responses =
       !unlinked.empty() && ticks_asked_ < core_.options.election_ticks &&
       std::ranges::any_of(core_.peer_levels.linked(),

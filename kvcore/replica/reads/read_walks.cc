@@ -9,7 +9,7 @@ namespace {
 using Verdict = api::ResponseRoom::Verdict;
 
 constexpr std::size_t kWalksPerClient = 16;
-// In the units of WalkBudget::work: about five milliseconds, and a tenth of one.
+// In units of WalkBudget::work. The two values take about 5 ms and 0.1 ms.
 constexpr std::uint64_t kFirstWorkPerTurn = 100'000;
 constexpr std::uint64_t kLateWorkPerClient = 2000;
 

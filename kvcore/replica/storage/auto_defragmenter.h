@@ -35,7 +35,7 @@ class AutoDefragmenter {
  private:
   // Wait until the data have stopped shrinking for this long, because a smaller copy is faster.
   static constexpr std::chrono::seconds kQuietPeriod{2};
-  // The pause between attempts, in case one fails to help. etcd's alert fires after twice as long.
+  // The pause between attempts, in case an attempt does not help. etcd's alert takes twice as long.
   static constexpr std::chrono::minutes kPause{5};
 
   std::uint64_t quota_bytes_;

@@ -96,7 +96,7 @@ void Histories::stamp(raft::Message& message) const {
   own.set_log_digest(digest_at(core_, {message.log_term, message.log_index}));
   if (const auto kept = kept_.find(message.to); kept != kept_.end()) own.set_kept(kept->second);
   own.set_is_halted(core_.raft.is_halted());
-  // Without this, a Raft leader of release 0.11 would not raise the revision of a restored cluster.
+  // Without this flag, a 0.11 Raft leader would not raise the revision of a restored cluster.
   own.set_is_undated(core_.is_undated());
   message.landmark = own.SerializeAsString();
 }
@@ -122,7 +122,7 @@ bool Histories::accepts(const raft::Message& message, std::uint64_t data_incarna
     landmarks_[sender->id] = seen;
   }
   // No entry creates this many revisions. So an unknown sender with such a revision belongs to a
-  // copy of the cluster that was forced before stores recorded a lineage.
+  // copy of the cluster, made with --force-new-cluster before stores recorded a lineage.
   constexpr double kRevisionsPerEntryMax = 100'000;
   const raft::Index entries = seen.index() - std::min(seen.index(), core_.state.applied_index());
   const bool is_bumped =

@@ -26,8 +26,8 @@ Result<const raft::Entry*> Backlog::prepare_next() {
   const bool has_request = entry.kind == raft::EntryKind::normal && !entry.payload.empty();
   if (has_request && !goes_on && !parse(entry)) return unreadable_entry(entry.index);
   if (has_request && !core_.state.prepare(proposal(), slice_)) return nullptr;
-  // Batches for the store are taken only between entries. So end the slice after an entry that
-  // needed several slices, or a series of such entries would starve the store.
+  // The store gets a batch only between two entries. So stop applying after an entry that needed
+  // several work slices, or a series of long entries would starve the store.
   if (goes_on) slice_ = {};
   slice_.take(mvcc::WalkBudget::kWorkOfChange, entry.payload.size());
   return &entry;

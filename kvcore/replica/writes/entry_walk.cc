@@ -40,8 +40,8 @@ bool EntryWalk::step_write(mvcc::WriteWalk& write, lease::Lessor& lessor,
   return !done || *done;
 }
 
-// Each lease makes one revision, or none if it has no keys. The leases themselves stay until the
-// state machine applies the entry.
+// Deleting a lease's keys makes one revision, or none if it has no keys. The leases themselves stay
+// until the state machine applies the entry.
 bool EntryWalk::delete_lease_keys(mvcc::Changes& deletions, lease::Lessor& lessor,
                                   mvcc::WalkBudget& budget) {
   const std::int64_t revoked = proposal_->lease_revoke().id();

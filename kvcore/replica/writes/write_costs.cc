@@ -9,7 +9,7 @@ namespace {
 constexpr std::uint64_t kBytesPerWork = 128;
 // The cost of reading a value from the storage, plus that of looking up its key here.
 constexpr std::size_t kWorkOfComparedValue = 32;
-// Values up to this size in the log are not tracked. Any key is assumed to be getting such a value.
+// Values up to this size in the log are not tracked. Estimates assume this size for any key.
 constexpr std::uint64_t kShortValueBytes = 1024;
 
 }  // namespace
@@ -77,8 +77,8 @@ std::size_t WriteCosts::work_of(const etcdserverpb::DeleteRangeRequest& erase,
   return weigh({erase.key(), erase.range_end()}, mvcc::WalkBudget::kWorkOfChange, weighed);
 }
 
-// The work for a range whose keys cost `each`. `weighed` adds it up for the request, so that the
-// estimate ends once the entry is known to be long.
+// Returns the work for a range in which each key costs `each`. `weighed` sums the work of the whole
+// request, so that estimating can stop once the entry is known to be long.
 std::size_t WriteCosts::weigh(const mvcc::KeyRange& range, std::size_t each,
                               std::size_t& weighed) const {
   if (range.is_single() || weighed >= long_work()) return 0;

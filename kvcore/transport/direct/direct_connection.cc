@@ -10,10 +10,10 @@
 namespace conclave::transport {
 namespace {
 
-// One call reads or writes at most a few chunks, since its thread also serves the clients.
+// One call reads or writes at most a few chunks, since the thread also serves clients.
 constexpr std::size_t kDirectChunkBytes = 128 << 10;
 constexpr int kDirectChunksAtOnce = 8;
-// In total more than a socket's buffer holds, so close() reads all that has arrived.
+// Together these chunks exceed a socket's buffer, so close() reads all that has arrived.
 constexpr int kDirectChunksAtClose = 128;
 
 }  // namespace
@@ -72,7 +72,7 @@ void DirectConnection::close() {
   socket_ = {};
 }
 
-// Returns whether more may have arrived.
+// Returns true if more input may be waiting in the socket.
 bool DirectConnection::read_some() {
   FrameReader::Found found;
   bool has_more = false;

@@ -166,7 +166,7 @@ DirectHub::Clock::time_point DirectHub::deadline_of(const Attempt& attempt) cons
   return attempt.begun + (attempt.opening.is_silent() ? kCallerSilenceMax : opening_timeout_);
 }
 
-// Returns whether the attempt goes on.
+// Returns true if the attempt to connect is not finished yet.
 bool DirectHub::proceed(Attempt& attempt) {
   using State = Opening::State;
   Opening& opening = attempt.opening;
@@ -178,7 +178,7 @@ bool DirectHub::proceed(Attempt& attempt) {
   if (attempt.done) {
     attempt.done(state == State::opened ? opening.take_socket() : DirectSocket());
   } else if (state == State::foreign) {
-    // A copy, since the opening closes its own descriptor.
+    // Duplicate the descriptor, since the Opening closes the original.
     const int copy = fcntl(opening.fd(), F_DUPFD_CLOEXEC, 0);
     if (copy >= 0) attempt.pass_on(copy);
   } else if (state == State::opened) {

@@ -6,7 +6,7 @@
 namespace conclave::transport {
 namespace {
 
-// The tries are limited, since an HTTP/2 or TLS-terminating proxy never passes a direct connection.
+// The tries are limited, since no direct connection can pass an HTTP/2 or TLS-terminating proxy.
 constexpr int kDirectTriesMax = 5;
 constexpr std::chrono::milliseconds kDirectFirstPause{500};
 

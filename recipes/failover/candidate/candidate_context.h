@@ -104,7 +104,7 @@ struct CandidateConfig {
   ServiceConfig service{};
   Duration stop_margin{};  // the leader is demoted this long before its session's validity ends
   // After losing a session, the candidate waits this long before it campaigns again. The store may
-  // have been wiped, and the former leader needs time to notice that and stop.
+  // have been wiped, and the former leader needs time to notice the wipe and stop.
   Duration requeue_delay{};
   Announcement as_leader{};
   Announcement as_follower{};
@@ -113,9 +113,9 @@ struct CandidateConfig {
   // survive a restart. The fields below, except `ttl`, require this. If `rank_changes` is set too,
   // the rank is a replication position, which the service must report on request.
   bool is_remembered = false;
-  // Returns true if `pid` is not a running process of this candidate on this host. It must not
-  // block. After a crash, it lets the new process demote the service at once. If it is unset, the
-  // demotion waits until the old process's key is gone, or until `is_gone` confirms the exit.
+  // Returns true if `pid` is not a running process of this candidate on this host. The call must
+  // not block. After a crash, the new process can then demote the service at once. Without this
+  // function, it waits until the old process's key is gone, or `is_gone` confirms the exit.
   std::function<bool(std::int64_t pid)> is_absent_here{};
   bool never_leads = false;
   std::optional<FailsafeConfig> failsafe{};
@@ -136,7 +136,7 @@ struct CandidateConfig {
   // The session's TTL. It also limits how long this candidate waits for other candidates.
   Duration ttl = std::chrono::seconds(10);
   // True for a `conclave elect` without hooks, a position, a priority or a command. Such a
-  // candidate stays out of an election that judges positions; see rules/eligibility.h.
+  // candidate stays out of elections that compare replication positions; see rules/eligibility.h.
   bool has_no_service = false;
   std::string fingerprint{};  // see own_fingerprint()
 };

@@ -11,10 +11,10 @@
 namespace conclave::election {
 namespace {
 
-// If the replicas are still running at --go-alone, the leader waits this long for them to stop.
+// After --go-alone, the leader waits this long for running replicas to be stopped.
 constexpr Duration kDepartureTimeout = std::chrono::minutes(15);
-// A replica has caught up if it reaches the leader's position within this time of the reading.
-// Writes will wait for that replica afterwards, so it must not be further behind.
+// A replica has caught up if it reaches a position within this time after the leader was there. The
+// limit is short, because the leader's writes will wait for that replica from then on.
 constexpr Duration kCatchUpTimeMax = std::chrono::seconds(5);
 constexpr Duration kPauseAfterFailedOrder = std::chrono::seconds(2);
 
@@ -55,7 +55,7 @@ void CandidateCopies::advance(Instant now) {
                            has_unknown_replica(role_.notes(), std::ssize(history_.records()));
   if (is_promoted && has_too_few) facts_.has_unreplicated_writes = true;
   if (role_.state() != CandidateRole::State::leading) {
-    // The service ignores an order once the term ends, and a promotion may reset its setting.
+    // The service ignores set-copies after its term, and a promotion may reset the setting.
     ordered_for_.reset();
     facts_.confirmed_request = 0;
   }
@@ -104,8 +104,8 @@ void CandidateCopies::note_request(Instant now, const Snapshot& snapshot) {
   }
 }
 
-// An operator runs --go-alone before rebooting a replica, so that no write has to wait. The request
-// must therefore stay in force until that replica has stopped, although it has caught up.
+// An operator runs --go-alone before rebooting a replica, so that no write has to wait. So keep
+// --go-alone in force until the replica has stopped, even though it is caught up.
 bool CandidateCopies::expects_departure(Instant now, const Snapshot& snapshot) {
   if (term_id(snapshot.alone.value().key) != history_.own_term()) return false;
   for (auto each = staying_.begin(); each != staying_.end();) {
@@ -148,7 +148,7 @@ void CandidateCopies::send_order(Instant now, bool is_entry_stored) {
   if (context_.reader.snapshot() == nullptr || !history_.is_current()) return;
   if (request_ != 0 && (facts_.confirmed_request == request_ || !is_entry_stored)) return;
   if (!role_.notes().can_set_copies) {
-    // The hook was removed while the candidate was stopped. Only the service's reports count now.
+    // The set-copies hook has been removed, so rely only on the number that the service reports.
     facts_.may_be_lowered = false;
     return;
   }
@@ -176,8 +176,8 @@ void CandidateCopies::on_answer(Instant now, bool succeeded) {
                           : "writes wait for a replica again"});
 }
 
-// A successor makes two copies of its predecessor's unreplicated writes. If --copies needs more,
-// the successor marks them as unreplicated too, so that no replica leads without them.
+// The previous leader's unreplicated writes now have two copies, counting ours. If --copies asks
+// for more, keep marking the writes as unreplicated, so that no replica leads without them.
 void CandidateCopies::on_promoted() {
   const Term* before = history_.view().last_promoted(1);
   if (context_.config.copies <= 2 || before == nullptr) return;
@@ -191,7 +191,7 @@ void CandidateCopies::add_to(Entry& entry) const {
   entry.supports.unreplicated_writes = entry.copies != 0;
   entry.alone = facts_;
   if (!wait_text_.empty()) entry.wait_text = wait_text_;
-  // This makes the followers publish every position, so that we soon see them catch up.
+  // Make the followers publish every new position, so that we soon see when they have caught up.
   if (facts_.has_unreplicated_writes) entry.supports.pacing = false;
 }
 

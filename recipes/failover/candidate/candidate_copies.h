@@ -37,7 +37,7 @@ class CandidateCopies {
   void send_order(Instant now, bool is_entry_stored);
   void on_answer(Instant now, bool succeeded);
   void on_promoted();
-  // The service has replaced its data with another leader's, and has its usual setting again.
+  // Call this once the service has followed a leader, which resets its data and its --go-alone.
   void on_followed() { facts_ = {}; }
 
   void add_to(Entry& entry) const;
@@ -72,8 +72,8 @@ class CandidateCopies {
   Instant order_at_{};
   Instant delete_at_{};
   std::optional<Goal> goal_;
-  // The status keys of the replicas that have been running since the request was made, each with
-  // the time since which that replica has been failing, if it is.
+  // Maps the status key of each replica that has been running since --go-alone to the time when the
+  // replica began to fail, or to nullopt if it is not failing.
   std::map<std::string, std::optional<Instant>> staying_;
   Instant expects_departure_until_{};
   std::string wait_text_;  // why --go-alone stays in force, unless a replica merely lags

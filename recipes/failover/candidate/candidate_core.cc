@@ -146,7 +146,7 @@ void CandidateCore::report(Enter enter) {
                  self.machine_.on_waiting();
                  self.listener_.waiting(self.turn_->key());
                }));
-  // When a paused term resumes, the claim adopts the term's published state along with its key.
+  // When a paused term resumes, this claim must also clean up the state that the term published.
   if (needed_key == turn_->key()) remove_state_after(turn_, state_key_of(needed_key));
 }
 

@@ -33,8 +33,8 @@ void CandidateHistory::update(session::Moment moment) {
   }
   // A short earlier term may be stored late, after the current term has begun. Move the current
   // term to the end of the history, to restore the order. With max_lag, do so only if the current
-  // leader is already promoted. If it is not yet promoted, it must campaign again, because it was
-  // elected without knowing about the earlier term.
+  // leader is already promoted. An unpromoted leader must campaign again, because it was elected
+  // without knowing about the earlier term.
   const Term* head = snapshot->queue.empty() ? nullptr : view.find(snapshot->queue.front().term());
   const bool is_head_latest = head != nullptr && !head->has_ended() &&
                               snapshot->history.find(head->id) == nullptr &&
@@ -60,7 +60,7 @@ void CandidateHistory::update(session::Moment moment) {
     if (!is_inherited_ && (!is_vague || !own->has_ended())) own->set_why_ended(term_end_);
     if (own->has_ended() && demotion_ == Demotion::done && !is_term_of_clone(*snapshot)) {
       own->demoted = true;
-      // After an outage, the term's end is noticed late, so date it no later than the demotion.
+      // After an outage we notice the end of a term late, so record the demotion's time if earlier.
       own->ended_ms = std::min(own->ended_ms, std::max(demoted_ms_, own->began_ms));
     }
     // If the history shows that an earlier process has finished the demotion, do not repeat it.
@@ -88,7 +88,7 @@ void CandidateHistory::add_reported_position() {
   }
 }
 
-// Whether the term that we attributed to our previous process was really led from a clone of this
+// Whether the term that seemed to be our previous process's was really led from a clone of this
 // host. A clone has the same candidate id, but listens on a different failsafe address.
 bool CandidateHistory::is_term_of_clone(const Snapshot& snapshot) const {
   const std::optional<Roster>& roster = snapshot.roster;
@@ -118,8 +118,8 @@ void CandidateHistory::inherit_term(std::int64_t now_ms) {
   const Term* last = view_.last_of(context_.candidate);
   if (last == nullptr || last->demoted || last->id == own_term_) return;
   if (!is_first_read) {
-    // A term can first appear in a later read, when others write the history back to a wiped store.
-    // It belongs to an earlier process only if it began before our first read.
+    // After a wipe, other candidates write the history back, so an old term may appear late. The
+    // term belongs to an earlier process of ours only if it began before our first read.
     if (last->began_ms >= first_read_ms_) return;
     demotion_ = Demotion::not_owed;
   }

@@ -13,8 +13,8 @@
 namespace conclave::election {
 
 // A candidate's copy of the election's past terms. The candidate adds its own terms and those that
-// it observes, and writes the copy back if the store lacks any of it. That also repairs a wiped or
-// restored store. Without CandidateConfig::is_remembered, this class only reads.
+// it observes, and writes the copy back if the store lacks any term. The write also repairs a wiped
+// or restored store. Without CandidateConfig::is_remembered, this class only reads.
 class CandidateHistory {
  public:
   explicit CandidateHistory(CandidateContext& context) : context_(context) {}
@@ -41,8 +41,8 @@ class CandidateHistory {
   // Records a position that a leader in failsafe mode has sent over UDP during a store outage.
   void on_leader_position(TermId term, std::int64_t position);
 
-  // Rewrites the history once our stored status reports unreplicated writes. Other candidates write
-  // that status back after a restore, but they detect a restore only by a lower History::serial.
+  // Schedules a write of the history once our stored status reports unreplicated writes. The write
+  // raises History::serial, so that other candidates detect a restore and write our status back.
   void note_unreplicated_writes(bool has_some, bool is_entry_stored);
   bool owes_new_serial() const { return rewrite_ == Rewrite::due || rewrite_ == Rewrite::sent; }
 
@@ -54,8 +54,8 @@ class CandidateHistory {
   bool is_current() const { return version_.has_value(); }
   // Whether the store has all of view(), as of the newest snapshot.
   bool is_stored() const { return is_current() && is_stored_ && !has_changed_; }
-  // The latest term of this process. If it has not led yet, this is a term after which an earlier
-  // process of this candidate did not demote the service. It is 0 if there is no such term either.
+  // The latest term of this process. If this process has not led yet, returns the term of an
+  // earlier process that left the service promoted. Returns 0 if neither term exists.
   TermId own_term() const { return own_term_; }
   // Whether the service may still be promoted, although this process has not ordered it to lead.
   bool owes_demotion() const { return demotion_ == Demotion::owed; }

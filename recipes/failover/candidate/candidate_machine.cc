@@ -113,14 +113,14 @@ void CandidateMachine::check_invariants(Moment moment) const {
                  "only a promoted leader is announced");
 }
 
-// Shortens the wait for a new leader after an outage or a restart. This revokes the leases of our
-// dead processes, and rejoins the queue early if no former leader can still be active.
+// Shortens the wait for a new leader after an outage or a restart. Revokes the leases of our dead
+// processes, and rejoins the queue early if no former leader can still be active.
 void CandidateMachine::shorten_outage(Instant now) {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (!context_.config.is_remembered || snapshot == nullptr || !history_.is_current()) return;
   const bool is_demoted = role_.state() == RoleState::idle && history_.is_demoted() &&
                           role_.reason() != Reason::demotion_fails;
-  // If our key has expired, do not wait behind a restored key: the peers' promises would run out.
+  // If our key has expired, do not wait behind a restored key, or failsafe mode would time out.
   if (is_demoted || leads_without_key()) {
     session_.end_sessions_of_predecessors(now, *snapshot, failsafe_.run());
   }
@@ -151,7 +151,7 @@ void CandidateMachine::follow_or_detach(Instant now, const Snapshot& snapshot) {
 
 void CandidateMachine::write_to_store(Instant now) {
   const Entry own = entry();
-  // After a refusal for a missing flag, keep our old record: the next refusal may depend on it.
+  // If we exit because a flag is missing, keep our stored status for the next start to check.
   const bool is_recorded = context_.config.is_remembered && history_.has_read() && !lacks_flag_;
   session_.publish(now, own, is_recorded, published_role(), place_.key_in_queue());
   history_.note_unreplicated_writes(own.alone.has_unreplicated_writes, session_.is_written());
@@ -284,8 +284,8 @@ void CandidateMachine::note_wait(Instant now, const Verdict& verdict) {
   }
 }
 
-// Logs two waits that note_objection() and note_wait() omit, if they last long. The first key in
-// the queue may belong to a dead process, so nobody else might log why there is no leader.
+// Logs why nobody has led for a long time, in two cases that note_objection() and note_wait() omit.
+// Every candidate logs this, because the first key in the queue may belong to a dead process.
 void CandidateMachine::log_long_vacancy(Instant now, const Verdict& verdict) {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (snapshot == nullptr || context_.config.copies == 0) return;
@@ -336,7 +336,7 @@ Entry CandidateMachine::entry() const {
 void CandidateMachine::add_failed_demotion(Entry& entry) const {
   const auto record = history_.records().find(context_.candidate);
   if (!context_.config.service.cleans_up) {
-    // No later process would finish the demotion, so do not leave that reason behind on exit.
+    // On exit, do not store the demotion as failing, because no later process would ever finish it.
     if (context_.ending && entry.reason == Reason::demotion_fails) entry.set_reason(Reason::ending);
   } else if (history_.owes_demotion() && record != history_.records().end()) {
     // This process has inherited the demotion, so keep the failure that the earlier process stored.
@@ -365,7 +365,7 @@ bool CandidateMachine::awaits_successors_replay() const {
 }
 
 // The service keeps leading while it prepares a hand-over, and while the successor replays its
-// data. So a refusal causes no interruption.
+// data. So clients see no interruption if the hand-over is refused.
 void CandidateMachine::prepare_hand_over(Instant now) {
   if (role_.state() != RoleState::leading || !place_.is_asked()) return;
   const Snapshot& snapshot = *context_.reader.snapshot();
@@ -490,8 +490,8 @@ PublishedRole CandidateMachine::published_role() const {
 }
 
 bool CandidateMachine::serves_as_follower() const {
-  // A restarted follower cannot run its --on-follower hook while failover is paused. It counts
-  // anyway if its previous process had followed the current leader.
+  // A restarted follower cannot run its --on-follower hook while failover is paused. It still
+  // counts as a follower if its previous process had followed the current leader.
   const History& view = history_.view();
   const bool has_followed_before = context_.config.is_remembered && view.paused_term() != nullptr &&
                                    pause_.kept_key().empty() &&
@@ -504,13 +504,13 @@ Serving CandidateMachine::serving(Moment moment) const {
       moment.now + context_.config.stop_margin < failsafe_.with_promises(moment).valid_until;
   bool leads = role_.is_promoted() && is_in_time;
   if (role_.state() == RoleState::idle && history_.owes_demotion()) {
-    // A paused leader needs no lease, until --resume may have moved its key back to one.
+    // A paused leader needs no lease, until --resume may have moved its key to our session's lease.
     const bool is_kept = !pause_.kept_key().empty();
     const bool is_resuming =
         role_.has_guard_order() || (is_kept && history_.view().pause.value().resuming);
     leads = is_resuming ? is_in_time : is_kept;
   }
-  // A follower that reaches neither the leader nor the store cannot know how far the leader is.
+  // A follower that can reach neither the leader nor the store cannot know its own lag.
   const bool is_isolated = role_.notes().cannot_reach_leader && !moment.session_valid();
   return {.is_healthy = role_.is_healthy(),
           .leads = leads && role_.is_healthy(),

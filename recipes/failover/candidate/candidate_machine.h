@@ -63,7 +63,7 @@ class CandidateMachine {
   std::vector<CandidateAction> take_actions();
   Instant timer() const;
   const Snapshot* snapshot() const { return context_.reader.snapshot(); }
-  // This also holds between inputs: a leader whose time is up no longer counts as one.
+  // Checks the deadline too, so an expired leader stops serving even before the next input.
   Serving serving(Moment moment) const;
   bool is_status_stored() const { return session_.is_written(); }
   std::string arriving_key() const { return pause_.arriving_key(); }

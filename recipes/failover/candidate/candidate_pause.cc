@@ -71,8 +71,8 @@ CandidatePause::Phase CandidatePause::phase(const Snapshot& snapshot, const Paus
 
 bool CandidatePause::advance_pause(session::Moment moment, bool is_active) {
   const Instant now = moment.now;
-  // Our transaction for --resume might have moved the leader's key to this session's lease, which
-  // can expire. So if the service can no longer continue as the leader, demote it at once.
+  // Our --resume transaction may have moved the leader's key to this session's lease, which can
+  // expire. So if the service cannot continue as the leader, demote it at once.
   if (take_back_ && history_.owes_demotion()) {
     const bool is_in_time =
         session_.link().lease == take_back_->lease && !context_.is_out_of_time(moment);
@@ -122,8 +122,8 @@ bool CandidatePause::advance_pause(session::Moment moment, bool is_active) {
   return false;
 }
 
-// Stops waiting for our transaction that resumes failover, once it can no longer succeed. That is
-// the case when the key with the election's history has changed since we sent the transaction.
+// Stops waiting for our --resume transaction if the election's history key has changed since we
+// sent the transaction, because the transaction can then no longer succeed.
 void CandidatePause::forget_failed_take_back(const Snapshot& snapshot) {
   if (take_back_ && snapshot.history_revision != take_back_->history_revision) take_back_.reset();
 }
@@ -139,7 +139,7 @@ void CandidatePause::yield(Instant now, const Snapshot& snapshot, const Pause& p
 // Moves the leader's keys to a lease of ten years, so that they cannot expire during the pause.
 void CandidatePause::move_to_long_lease(Instant now, const Snapshot& snapshot, const Pause& pause) {
   if (!may_send(now)) return;
-  // Use a new lease id for every --pause, so that a delayed revocation cannot affect a later one.
+  // Use a new lease id for every --pause, so that a delayed revocation cannot affect a later pause.
   const std::uint64_t digest = digest_of(pause.key + std::to_string(pause.since_ms));
   const auto lease = static_cast<LeaseId>(digest >> 1 | 1);
   if (std::exchange(long_lease_, lease) != lease) grant_ = LongLease::unknown;
@@ -208,8 +208,9 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
   return needs_guard;
 }
 
-// After --resume, our key moves from the pause's long lease back to the session's lease. Once it
-// has moved, this function resumes our term. Returns true if it does, or if we are in the queue.
+// After --resume, our key moves from the pause's long lease back to the session's lease. This
+// function then resumes our term. Returns true if the term resumes, or if we are already in the
+// queue.
 bool CandidatePause::take_back(const Snapshot& snapshot) {
   if (!take_back_ || snapshot.queue.empty()) return false;
   const Place& head = snapshot.queue.front();

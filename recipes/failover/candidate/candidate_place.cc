@@ -40,7 +40,7 @@ bool CandidatePlace::is_asked() const {
          obstacle_before(*snapshot, request->to) == nullptr;
 }
 
-// A candidate can be first in the queue with its service already promoted, as on --resume. It must
+// After --resume, our key can be first in the queue while our service is already promoted. We must
 // not give way at once then, because the service has to be demoted before a successor leads.
 bool CandidatePlace::is_asked_to_pass() const {
   return is_asked() && !takes_back_ && !leads_without_key_ &&
@@ -171,8 +171,8 @@ void CandidatePlace::on_paused() {
 void CandidatePlace::take_back(const std::string& key, Fence fence) {
   CONCLAVE_CHECK(state_ == State::out, "a candidate has one key in the queue at a time");
   session::TurnConfig turn = turn_of(context_.config);
-  // Rejoin the queue with the existing key. Parse the lease and the nonce from the key's name, so
-  // that they produce that name again. Require the key to exist, so that it is never recreated.
+  // Rejoin the queue with our existing key. The key's name is built from a lease and a nonce, so
+  // parse both from the name. Require the key to exist, so that a deleted key is never recreated.
   turn.lease = static_cast<LeaseId>(
       leading_integer<std::uint64_t>(key.substr(context_.keys.queue.size()), 16));
   turn.nonce = leading_integer<std::uint64_t>(key.substr(key.rfind('-') + 1), 16);
@@ -290,8 +290,8 @@ bool CandidatePlace::begin_term(session::Moment moment, const Signal& given) {
   return true;
 }
 
-// Whether to stay in the queue until we have published that we wait for a better candidate. In a
-// full store that write fails, so we keep our queue key, which we could not create again.
+// Whether to stay in the queue until our status says that we wait for a better candidate. If the
+// store is full, the status write fails and we stay, as we could not create our queue key again.
 bool CandidatePlace::keeps_place_for_now(const Verdict& verdict) const {
   if (!is_wait_for_absent(verdict.reason) || context_.ending) return false;
   const Snapshot* snapshot = context_.reader.snapshot();
@@ -363,7 +363,7 @@ void CandidatePlace::leave() {
 void CandidatePlace::on_left(const Result<void>& left) {
   if (state_ != State::leaving) return;
   state_ = State::out;
-  // Ignore the error if a hand-over has deleted the key, or an operator has broken our turn.
+  // Ignore the error if a hand-over has deleted the key, or an operator has run --break.
   const bool is_expected = last_term_ == StopReason::hand_over || is_broken_;
   if (!left && context_.ending && !context_.error && !is_expected) {
     context_.error = left.error();
@@ -456,7 +456,7 @@ void CandidatePlace::step_down_if_due(Instant now) {
   const DrainVerdict verdict = decide_drain(*snapshot, history_.view());
   const bool is_drained = verdict.kind != DrainVerdict::Kind::none;
   const Place* successor = verdict.successor;
-  // relief_for_last_resort() reads our stored status, which may lag behind the service's report.
+  // relief_for_last_resort() reads our stored status, so wait until that status is up to date.
   const Entry* stored = snapshot->holder_of(key_);
   const bool are_copies_stored = !role_.notes().awaits_copies && stored != nullptr &&
                                  stored->notes.copies == role_.notes().copies;

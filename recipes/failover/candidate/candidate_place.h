@@ -49,7 +49,7 @@ class CandidatePlace {
   // Tells the requester that the service has refused to hand over. Call this only while a request
   // for a hand-over is pending, and is_asked() is true.
   void refuse_request(const std::string& why);
-  // Starts a hand-over if a rollout wants this leader's host out of service, or if seeks_relief().
+  // Starts a hand-over if a rollout drains this leader's host, or if we lead only as a last resort.
   void step_down_if_due(Instant now);
   void preempt(Instant now, Preemption& preemption);
 
@@ -95,7 +95,7 @@ class CandidatePlace {
   bool takes_back() const {
     return takes_back_ && state_ != State::out && state_ != State::leaving;
   }
-  // Whether this leader was elected as a last resort, and its service still reports `last-resort`.
+  // Whether this leader wants to hand over, because its service still reports `last-resort`.
   bool seeks_relief() const { return was_last_resort_ && role_.notes().is_last_resort; }
   void on_promoted() { takes_back_ = false; }
   Situation::Stage stage() const;
@@ -158,7 +158,7 @@ class CandidatePlace {
   bool leads_without_key_ = false;
   bool was_last_resort_ = false;  // the service reported `last-resort` when elected
   bool is_recording_ = false;     // the candidate has won, and waits until its term is stored
-  // The candidate has served its only term. It exits unless the hand-over is cancelled.
+  // This single-term candidate has been demoted, and exits unless the hand-over is cancelled.
   bool ends_unless_resumed_ = false;
 
   std::uint64_t request_ = 0;

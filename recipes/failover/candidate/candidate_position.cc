@@ -47,7 +47,7 @@ void CandidatePosition::convert_old_numbering(Rank& position, Provenance& proven
                         has_old_numbering(*own, facts_, position, provenance.history);
   latest_ = {position, provenance.history, converts};
   if (!converts) return;
-  // The service may also have writes from this term, but we cannot tell how many.
+  // The service may have accepted more writes in this term, but we cannot tell how many.
   const Renumbering& renumbering = renumbering_of(*own, facts_);
   latest_.history = renumbering.old_history;
   position = renumbering.first_position;
@@ -189,9 +189,9 @@ void CandidatePosition::load(const Entry& record) {
   if (facts_.copies != 0 && !record.upstreams.empty()) facts_.upstreams = record.upstreams;
 }
 
-// Whether to treat a drop in the position as data loss. With max_lag, always. Without max_lag, a
-// number that has dropped twice in our term is probably no replication offset, so the answer is no.
-// Otherwise it is yes if the number has dropped once, or if failover is paused.
+// Whether a drop in the position means data loss. With max_lag, it always does. Otherwise it does
+// after one drop in our term, or while failover is paused. After two drops it never does, because
+// the number is then probably not a replication offset.
 bool CandidatePosition::is_monotonic() const {
   if (!context_.config.rank_changes) return false;
   const bool may_have_lost = history_.view().pause || trend_ == Trend::has_fallen;
@@ -208,8 +208,8 @@ void CandidatePosition::note_terms() {
   const auto record = history_.records().find(context_.candidate);
   if (!std::exchange(has_loaded_, true) && record != history_.records().end()) load(record->second);
   const Term* last = view.last_promoted();
-  // Take the leader that we last followed from our stored status. Do so on every call, because
-  // after the store is wiped, other candidates might write that status back after our first read.
+  // Take the leader that we last followed from our stored status. Repeat this on every call,
+  // because other candidates may write our status back to a wiped store after our first read.
   if (last != nullptr && record != history_.records().end() && record->second.synced == last->id) {
     facts_.synced = last->id;
   }
@@ -220,8 +220,8 @@ void CandidatePosition::note_terms() {
     history_before_following_ = facts_.provenance.history;
   }
 
-  // The rest of this function tracks the position that this candidate reached as leader. It is kept
-  // apart from the current position, which decreases if the service loses data.
+  // The rest of this function tracks the position that this candidate reached as leader. It is
+  // stored separately from the current position, which decreases if the service loses data.
   const bool has_max_lag = context_.config.max_lag.has_value();
   const Term* own = view.find(history_.own_term());
   if (own == nullptr || own->has_ended()) {
@@ -230,7 +230,7 @@ void CandidatePosition::note_terms() {
   if (own == nullptr || own->id != facts_.led.term) trend_ = Trend::constant;
   if (own == nullptr) return;
   if (facts_.led.term != own->id) {
-    // After a failed promotion, `own` is an earlier term again, so restore that term's numbering.
+    // After a failed promotion, `own` is our previous term, so restore that term's position data.
     const bool is_renumbered = !own->new_history.empty();
     facts_.led = {.term = own->id,
                   .position = is_renumbered ? own->position : Rank(),
@@ -249,7 +249,7 @@ void CandidatePosition::note_terms() {
 // service reports an id for its replication history.
 void CandidatePosition::note_renumbering(const Term& own, bool names_history) {
   const Rank before = std::max(facts_.led.position, names_history ? own.position : Rank());
-  // If convert_old_numbering() has replaced the earlier position, the drop is not visible.
+  // convert_old_numbering() hides the drop in the position, so a conversion counts as a drop.
   const bool counts_anew = facts_.position < before || before_promotion_.is_converted;
   if (!counts_anew) return;
   facts_.led = {.term = own.id,

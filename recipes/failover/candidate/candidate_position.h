@@ -22,8 +22,8 @@ class CandidatePosition {
                     const CandidateRole& role);
 
   void take_limits();  // copies the lag limit and --copies from the configuration
-  // Call this with each position, before using it. If our service led last and has reverted to the
-  // history in which it was elected, the position is replaced by the first position of that term.
+  // Call this with each position, before using it. If our service led last and is back in the
+  // history from before its promotion, this replaces the position with its term's first position.
   void convert_old_numbering(Rank& position, Provenance& provenance);
   void on_position(Instant now, Rank position, std::uint64_t serial, Provenance provenance);
   void on_following(TermId term, bool succeeded);
@@ -88,8 +88,8 @@ class CandidatePosition {
   PositionQueries queries_{context_, role_};
   PositionLag lag_{context_, history_, role_, queries_};
   Entry facts_;  // our status, without the fields that the role, the queries and the lag fill in
-  // The last position before this process last promoted the service. If the first reading after the
-  // promotion has a history id, it replaces this value, since a promotion may reset the numbering.
+  // The last position before this process last promoted the service. A promotion may reset the
+  // numbering, so the first reading afterwards replaces this value if the reading has a history id.
   Rank position_at_promotion_;
   bool has_follow_failed_ = false;
   bool has_moved_ = false;   // the service has reported two different positions
@@ -97,7 +97,7 @@ class CandidatePosition {
 
   Reported latest_;            // the latest successful reading
   Reported before_promotion_;  // the latest reading that no hook had made outdated
-  // The last leader's history id, and our own service's id at the time when we first saw that one.
+  // The last leader's history id, and our service's history id when we first saw the leader's.
   std::string leaders_history_;
   std::string history_before_following_;
   bool has_just_followed_ = false;  // true from a successful follow hook until the next reading
@@ -110,7 +110,7 @@ class CandidatePosition {
   Trend trend_ = Trend::constant;
 
   // The highest position of any follower at --resume, taken before the leader reads its own
-  // position. So if this is higher, a follower has data that did not come from the leader.
+  // position. If it exceeds the leader's, a follower has data that did not come from the leader.
   Rank best_follower_{};
 };
 

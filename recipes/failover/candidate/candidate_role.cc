@@ -250,7 +250,7 @@ const Place* CandidateRole::leader_to_follow(const Snapshot& snapshot, const His
                        (leader->kv.key == own_key ||
                         (leader->entry ? leader->entry->process.host == config.process.host
                                        : !context_.keys.entry_of(leader->kv.key).empty()));
-  // If a process of this candidate leads, it has promoted our service, which is thus no follower.
+  // If another process of this candidate leads, our service is promoted, and is not a follower.
   if (is_self) following_.stop_serving();
   return is_self ? nullptr : leader;
 }

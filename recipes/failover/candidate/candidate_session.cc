@@ -41,7 +41,7 @@ void CandidateSession::on_lost(Instant now, const Error& reason) {
   writer_.reset();
   read_revision_ = 0;
   cold_start_.forget();
-  // The next session may reach another store, so the snapshot and the watches are discarded.
+  // The next session may reach a different store, so discard the snapshot and the watches.
   context_.reader.want(now, SnapshotReader::Interest::none);
   const Error error{Errc::session_lost, reason.message, reason.reason};
   opens_sessions ? context_.warn(error) : context_.end(error);
@@ -78,7 +78,7 @@ void CandidateSession::end_sessions_of_predecessors(Instant now, const Snapshot&
   if (earlier.empty()) return cold_start_.forget();
   const bool has_roster_ended =
       config.failsafe && context_.is_due_else_wake(now, cold_start_.observe(now, snapshot));
-  // When the last leader's peers turn out to have ended, revoke at once, not at the next check.
+  // When the last leader's failsafe peers turn out to have exited, revoke the leases at once.
   const bool is_news = !std::exchange(had_roster_ended_, has_roster_ended) && has_roster_ended;
   if (!has_roster_ended && !config.is_gone && std::ranges::none_of(earlier, is_own)) return;
   if (!is_news && !context_.is_due_else_wake(now, revoke_predecessor_at_)) return;
@@ -102,8 +102,9 @@ void CandidateSession::on_snapshot(const Snapshot& snapshot) {
 
 void CandidateSession::on_history_lost(const Error& cause) {
   invalidate();
-  // If the watch failed because the store was replaced, treat that as a restore. Our snapshots
-  // alone could miss the restore, because the watch might have seen later revisions than they did.
+  // If the watch failed because the store was replaced, treat the failure as a restore. Snapshots
+  // alone could miss the restore, because the watch may have seen later revisions than any
+  // snapshot.
   if (is_open() && cause.reason == ErrorReason::store_replaced) on_revision_went_back();
 }
 

@@ -27,9 +27,9 @@ class CandidateSession {
   // Revokes the leases of lost sessions. Call this only after the service is demoted, because the
   // leader's key on such a lease is what stops other candidates from leading.
   void end_former_sessions(Instant now);
-  // Revokes the leases of this candidate's dead processes, and those of this process that a restore
-  // has brought back. `own_run` identifies this process in failsafe mode, and is otherwise 0. Call
-  // this only if no demotion is due.
+  // Revokes the leases of this candidate's dead processes, and any old lease of this process that a
+  // restore has brought back. `own_run` identifies this process in failsafe mode, and is otherwise
+  // 0. Call this only if no demotion is due.
   void end_sessions_of_predecessors(Instant now, const Snapshot& snapshot, std::int64_t own_run);
   // Writes the candidate's status and its registry keys. With `is_recorded`, a copy of the status
   // is also stored without a lease. `queue_key` is empty if the candidate is not in the queue.
@@ -82,7 +82,7 @@ class CandidateSession {
   bool has_tried_revoking_ = false;
   // The encoded status that was last published.
   std::string limited_entry_;
-  // That status without its rank and position. A follower can delay writes while this is unchanged.
+  // The same status without rank and position. A follower may delay writes while this is equal.
   std::string limited_facts_;
   Instant limited_until_{};
   Instant revoke_predecessor_at_{};  // the earliest time for the next check for dead processes

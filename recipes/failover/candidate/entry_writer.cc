@@ -27,7 +27,7 @@ void EntryWriter::keep(Instant now, const std::string& entry, const std::string&
     txn.success.emplace_back(Put{.key = entry_key_, .value = entry, .lease = lease_});
     if (!record_key.empty()) txn.success.emplace_back(Put{.key = record_key, .value = entry});
     // etcd 3.4 does not check permissions inside nested transactions, where we write the registry
-    // keys. So also delete an unused key next to each registry key, which does get checked.
+    // keys. To force a check, also delete an unused key next to each registry key.
     for (const Announcement* what : {&context_.config.as_leader, &context_.config.as_follower}) {
       if (!has_entry() && !what->key.empty()) txn.failure.emplace_back(Delete{what->key + "+"});
     }
@@ -71,7 +71,7 @@ void EntryWriter::add_announcements(Txn& txn) const {
   txn.success.emplace_back(std::move(guarded));
 }
 
-// Deletes the extra records (stand-ins) that release 0.10 stored. They have no lease to expire.
+// Deletes the extra status keys that release 0.10 stored. They have no lease, so they never expire.
 void EntryWriter::delete_stand_ins(Txn& txn) const {
   if (context_.config.copies == 0) return;
   const std::string prefix = context_.keys.stand_ins(context_.candidate);

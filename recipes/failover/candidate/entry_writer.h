@@ -48,7 +48,7 @@ class EntryWriter {
   bool has_entry() const { return entry_revision_ != 0; }
   // Whether the store has the keys for the current role, as of revision().
   bool is_published() const { return published_serial_ == wanted_serial_; }
-  // Whether the keys of the previous role have been deleted, which works even in a full store.
+  // Whether the keys of the previous role have been deleted. Deleting works even in a full store.
   bool is_withdrawn() const { return withdrawn_serial_ == wanted_serial_; }
   // Whether the store has everything that was last given to keep().
   bool is_written() const { return is_published() && request_ == 0 && !stored_entry_.empty(); }

@@ -43,7 +43,7 @@ class Following {
   bool is_busy() const { return attempt_ == Attempt::running || attempt_ == Attempt::abandoned; }
   bool runs_hook() const { return attempt_ == Attempt::running || attempt_ == Attempt::ending; }
   Link link() const { return link_; }
-  // Whether the service is a working follower. That stays true while it switches to a new leader.
+  // Whether the service is a working follower. It remains so while it switches to a new leader.
   bool serves() const { return serves_; }
 
  private:

@@ -29,7 +29,7 @@ void PositionLag::on_reading(Instant now, const Entry& own, Rank position,
   const bool is_in_step = leaders && position >= leaders && position > own.position;
   readings_in_step_ = is_in_step ? std::min(readings_in_step_ + 1, kReadingsInStepMin) : 0;
   if (position) replay_.on_reading(now, *position, replay_lag);
-  // The outer lag_of() adds the two lags without an overflow.
+  // Calling lag_of() twice adds the replication lag and the replay lag without an overflow.
   unapplied_.reset();
   if (position && leaders_at_reading_)
     unapplied_ = lag_of(-replay_lag, lag_of(*position, *leaders_at_reading_));
@@ -102,7 +102,7 @@ void PositionLag::note_silence(const Entry& own) {
   if (ended == 0) return;
   if (own.reading.is_missing && std::exchange(silent_after_, ended) != ended)
     first_ttl_ends_.reset();
-  // Treat an unhealthy service as if its position queries had already recovered. That is safe,
+  // Treat an unhealthy service as if its position queries had already recovered. This is safe,
   // because the restarted wait for a better candidate begins only once the health check passes.
   const bool comes_back = silent_after_ == ended && (!own.reading.is_missing || !role_.may_lead());
   if (comes_back && std::exchange(back_after_, ended) != ended) first_ttl_ends_.reset();
@@ -125,8 +125,8 @@ void PositionLag::note_first_ttl(Instant now, const Entry& own, const Placement&
     first_ttl_ends_ = std::min(std::max(now, placement.may_enter_at) + config.ttl,
                                placement.deadline - std::min(kCampaignTime, left / 2));
   }
-  // Whatever restarted our service may be restarting better candidates too. So a service that is
-  // known to be behind waits for one TTL after its recovery, as it would after its start.
+  // Whatever restarted our service may be restarting better candidates too. So if our service is
+  // known to be behind, wait for those candidates for one TTL after the recovery, as after a start.
   const History& view = history_.view();
   const bool waits_anew =
       view.vacant_after() != 0 && (own.position < view.leader_position() || !is_in_sync(view, own));

@@ -39,7 +39,7 @@ class PositionLag {
   // Whether the service exceeded max_lag when its position was last read. Between reads the leader
   // moves on while our known position does not, so a new comparison would overstate the lag.
   bool was_read_behind() const { return was_read_behind_; }
-  // How much of the leader's data the service had not applied at that read, if that is known.
+  // How much of the leader's data the service had not applied at the last read, if known.
   Rank unapplied() const { return unapplied_; }
   Instant recovered_at() const { return recovered_at_; }
 
@@ -67,9 +67,9 @@ class PositionLag {
 
   std::optional<Instant> first_ttl_ends_;
   bool in_first_ttl_ = false;
-  // The term before the latest failover during which our position queries began to fail.
+  // The id of the term that had just ended when our position queries last began to fail.
   TermId silent_after_ = 0;
-  // The term before the latest failover during which our position queries recovered.
+  // The id of the term that had just ended when our position queries last recovered.
   TermId back_after_ = 0;
   // Whether the service has been healthy, and has answered without hanging, since `recovered_at_`.
   bool is_well_ = false;

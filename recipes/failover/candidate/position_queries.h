@@ -24,7 +24,7 @@ class PositionQueries {
   // Marks the position as stale until it is read after the end of the term `ended` (0 for no term).
   // Returns false if the previous call named the same term.
   bool need_reading_after(TermId ended);
-  // Sends the query that need_reading_after() has made due. `is_awaited` is true if a demoted
+  // Sends the query that need_reading_after() has asked for. `is_awaited` is true if a demoted
   // leader waits for us to catch up. If `is_awaited` or `repeats` is true, the position is polled.
   void ask_after_term(Instant now, bool is_awaited, bool repeats);
   // `is_stale` says that a failover waits for a new reading of our position.

@@ -115,7 +115,7 @@ struct ServiceNotes {
   std::int64_t copies = 0;
   bool can_set_copies = false;        // the service understands Order::Kind::set_copies
   bool counts_acknowledgers = false;  // the service has reported `acknowledgers`, even if as 0
-  // A `last-resort` service was just promoted, and its check may yet report `copies`. Not stored.
+  // True just after a `last-resort` promotion, while the check may yet report `copies`. Not stored.
   bool awaits_copies = false;
   std::vector<std::string> facts{};  // for display; each is "NAME VALUE"
   std::string position_unit{};       // for display, such as "bytes"

@@ -186,7 +186,7 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
     if (!config_.steps_down && !snapshot.resolve(config_.successor).matches(entry)) continue;
     if (config_.steps_down && entry.is_drained) continue;
     const When when = config_.force ? When::if_forced : When::soon;
-    // A candidate without a reason is about to join the queue, and needs no invitation.
+    // A candidate with Reason::none is about to join the queue, and needs no invitation.
     if (entry.reason == Reason::none || !can_lead(snapshot, entry, when)) continue;
     if (best == nullptr || Ranking::of(history_, entry) > Ranking::of(history_, *best))
       best = &entry;
@@ -300,8 +300,8 @@ void HandOverMachine::check_outcome(Instant now, const Snapshot& snapshot) {
     return;
   }
   if (!is_stored_ && (!is_ours || snapshot.request_revision == earlier_request_)) {
-    // Our request is not in the store. A delayed write may still be applied, unless the key has
-    // changed since we sent it.
+    // Our request is not in the store, but our delayed write may still be applied. The write can no
+    // longer succeed once the request key has changed.
     if (snapshot.request_revision != earlier_request_) may_be_stored_ = false;
     return ask(now, snapshot);
   }

@@ -71,8 +71,8 @@ class OperatorMachine {
     advance(clocks);
   }
   // While failover is paused, a special lease keeps the leader's keys, and resuming revokes that
-  // lease. A failure is ignored: the operator might lack permission for the leader's service
-  // discovery key, which is on that lease, and which the next leader overwrites anyway.
+  // lease. The revocation fails if the operator lacks permission for the leader's registry key.
+  // Ignore the failure, because the next leader overwrites the registry key anyway.
   void on_revoke(Clocks clocks, const Result<void>&) {
     is_sending_ = false;
     advance(clocks);
@@ -93,7 +93,7 @@ class OperatorMachine {
   }
 
  protected:
-  // `unfinished` says what the command waits for once its request is stored.
+  // `unfinished` describes, for error messages, what the command waits for after its write.
   OperatorMachine(const std::string& name, Instant deadline,
                   std::string unfinished = "the leader has not confirmed yet")
       : keys_(name),

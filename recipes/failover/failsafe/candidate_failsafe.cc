@@ -37,7 +37,7 @@ void CandidateFailsafe::advance(session::Moment moment) {
   released_roster_ = is_due ? roster : 0;
   const Clearance present = clearance(moment.now);
   context_.wake_at(present.until);
-  // With --copies, log this wait: we keep replicating meanwhile, so nothing else would show it.
+  // With --copies, log the wait, because replication continues and nothing else reveals the wait.
   const bool waits = present.kind == Clearance::Kind::promised && context_.config.copies != 0;
   if (waits && std::exchange(logged_wait_until_, present.until) < moment.now) {
     context_.actions.emplace_back(Remark{
@@ -53,8 +53,8 @@ void CandidateFailsafe::advance_as_leader(session::Moment moment) {
     return;
   }
   if (place_.state() != CandidatePlace::State::holding) return advance_without_key(moment);
-  // The secret that signs failsafe messages was kept across a re-election. That is unsafe once
-  // another client or a candidate without failsafe mode is present, so start over with a new one.
+  // We kept the secret that signs failsafe messages across a re-election. Start over with a new
+  // secret if another client or a candidate without failsafe mode appears, as reuse is then unsafe.
   if (seeker_ && seeker_->has_outlasted_term() && !seeker_->may_outlast_term() &&
       promised_until_ <= moment.valid_until && role_.state() == CandidateRole::State::leading) {
     seeker_.reset();

@@ -19,7 +19,7 @@ bool is_replaced(const Snapshot& snapshot, const Peer& listed) {
 bool is_roster_replaced(const Snapshot& snapshot) {
   if (!snapshot.roster || snapshot.history.terms.empty()) return false;
   const Roster& roster = *snapshot.roster;
-  // An address that the leader could not reach may be a private address that many hosts share.
+  // If the leader could not reach a peer, the peer's address may be one that many hosts share.
   if (roster.fault != FailsafeFault::none || roster.peers.empty()) return false;
   if (roster.term != snapshot.history.terms.back().id) return false;
   if (!is_replaced(snapshot, roster.leader)) return false;
@@ -38,7 +38,7 @@ Instant ColdStart::observe(Instant now, const Snapshot& snapshot) {
     replaced_since_ = now;
   }
   // A live leader adds new processes to its peer list as soon as it sees them. Allow a tenth of the
-  // TTL for that write, which is as long as the leader allows for a response to a lease renewal.
+  // TTL for the write. The leader allows the same time for a lease renewal.
   return replaced_since_ + snapshot.roster.value().ttl / 10;
 }
 

@@ -12,10 +12,10 @@ namespace conclave::election {
 // reboot. README.md explains why it is safe. This class does no I/O.
 class ColdStart {
  public:
-  // Returns the time from which the processes on the roster count as ended, if the election still
-  // looks the same then. Returns Instant::max() if one of them may be running.
+  // Returns the time from which all processes on the peer list count as ended, provided that the
+  // election does not change. Returns Instant::max() if any of the processes may be running.
   Instant observe(Instant now, const Snapshot& snapshot);
-  // Call this if the store may have been unreachable, since a live leader could not react then.
+  // Call this after a possible outage, during which a live leader could not update its peer list.
   void forget() { roster_revision_ = 0; }
 
  private:

@@ -40,7 +40,7 @@ class PromiseKeeper {
   // Decodes a message with the leader's term and replication position. Other bytes give nullopt.
   std::optional<std::pair<TermId, std::int64_t>> position_in(std::string_view bytes) const;
   Clearance clearance(Instant now, const Snapshot& snapshot, const History& history) const;
-  // Returns the id of the last leader's peer list if we are on that list, and the leader has lost
+  // Returns the id of the last leader's peer list if we are on the list, and the leader has lost
   // its key but might still lead. Otherwise returns 0. The caller publishes the id at release_at(),
   // to tell the other candidates that our promises not to lead have expired for good.
   std::int64_t roster_to_release(const History& history) const;

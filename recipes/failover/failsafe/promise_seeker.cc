@@ -97,7 +97,7 @@ void PromiseSeeker::keep_promising_peers(Instant now) {
   std::ranges::stable_sort(wanted_.peers, {}, &Peer::address);
 }
 
-// Forgets any write of the peer list that is still in flight. Such a write is conditional on the
+// Forgets any write of the peer list that is still in flight. The write is conditional on the
 // leader's previous queue key, which is gone, so the write will fail.
 void PromiseSeeker::on_re_elected(TermId term) {
   wanted_.term = term;

@@ -32,13 +32,13 @@ class PromiseSeeker {
   // Ignores bytes that are not a peer's response. Do not call this after the leader's deadline.
   void on_answer(std::string_view bytes);
 
-  // Whether the peers' promises not to lead stay valid after this leader's re-election. That is
-  // false if any candidate is another client, or lacks failsafe mode.
+  // Whether the peers' promises not to lead stay valid after this leader's re-election. They do not
+  // if any candidate lacks failsafe mode, or is a client such as etcdctl.
   bool may_outlast_term() const { return may_outlast_term_; }
   bool has_outlasted_term() const { return wanted_.re_elections != 0; }
   void on_re_elected(TermId term);
 
-  // No other candidate leads before this time, which never decreases.
+  // No other candidate will lead before the returned time. The time never decreases.
   Instant promised_until() const { return promised_until_; }
   // The address of the peer that limits promised_until(), or "" if failsafe mode is off.
   std::string peer_with_shortest_promise() const;

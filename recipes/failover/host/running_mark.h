@@ -12,9 +12,9 @@ namespace conclave::election {
 
 struct CandidateConfig;
 
-// Calls bind() or connect() on a new Unix socket, and returns an invalid one if that fails. The
-// name is in the abstract namespace, so it vanishes with its process and needs no directory. Names
-// must stay the same across releases.
+// Calls bind() or connect() on a new Unix socket, and returns an invalid fd on failure. The name is
+// in the abstract namespace, so it vanishes with its process and needs no directory. Names must
+// stay the same across releases.
 UniqueFd local_socket(const std::string& purpose, const std::string& identity,
                       int (*call)(int, const sockaddr*, socklen_t));
 
@@ -25,7 +25,7 @@ class RunningMark {
   // `election` is the full name, which begins with the client's namespace.
   RunningMark(const std::string& election, const std::string& value);
 
-  // False if the system has refused the socket, so that others would overlook this process.
+  // False if the socket could not be bound. Other processes then cannot see that this process runs.
   bool is_visible() const { return socket_.valid(); }
   // Whether the process `pid`, an earlier run of this candidate, has exited. False if in doubt.
   bool is_absent(std::int64_t pid) const;

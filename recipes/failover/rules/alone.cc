@@ -15,7 +15,7 @@ bool commits_with_too_few(const ServiceNotes& notes, std::int64_t copies) {
 
 bool has_unreplicated_writes(const Entry& entry) {
   if (entry.supports.unreplicated_writes) return entry.alone.has_unreplicated_writes;
-  // Records from release 0.5 lack that flag, so use the hooks' last report.
+  // Release 0.5 did not store has_unreplicated_writes, so use the hooks' last report.
   return entry.upstreams == std::vector{entry.candidate} &&
          commits_with_too_few(entry.notes, entry.copies);
 }

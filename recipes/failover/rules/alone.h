@@ -19,7 +19,7 @@ bool commits_with_too_few(const ServiceNotes& notes, std::int64_t copies);
 inline bool has_unknown_replica(const ServiceNotes& notes, std::int64_t candidates) {
   return notes.acknowledgers > 0 && notes.acknowledgers >= candidates;
 }
-// Whether the candidate may have acknowledged writes, as a leader, that too few others have.
+// Whether the candidate, as leader, may have acknowledged writes that too few replicas have.
 bool has_unreplicated_writes(const Entry& entry);
 
 // Whether the stored --go-alone request still applies. The request stays valid if the same leader

@@ -28,8 +28,8 @@ std::optional<Evidence> evidence_at(Occasion occasion, const History& history, c
   const Rank fallen_from = entry.has_fallen_position() ? entry.highest_position : Rank();
   switch (occasion) {
     case Occasion::re_election:
-      // `keeper` may be ahead only by writes that a failover has abandoned. So the leader has lost
-      // data only if it is below the position that it had at its promotion.
+      // `keeper` may be ahead merely because it has writes that a failover abandoned. So the leader
+      // has lost data only if its position is lower than it was at the promotion.
       if (history_id.empty() || entry.led.is_renumbered) return std::nullopt;
       return Evidence{position_at_promotion, keeper.provenance.history == history_id};
     case Occasion::election_within_lag: {
@@ -77,8 +77,8 @@ const Entry* keeper_at_risk(const Snapshot& snapshot, const Entry& winner) {
   const Entry* in_sync = keeper_that([&](const Entry& one) { return is_in_sync(history, one); });
   const Term* last = history.last_promoted();
   if (in_sync != nullptr || winner.max_lag || last == nullptr) return in_sync;
-  // Without a maximum lag, an emptied leader that nobody has followed is elected again, unless a
-  // candidate with data can lead. If none can, look for one that was running in that leader's term.
+  // Without a maximum lag, an empty leader that nobody has followed is re-elected, unless a
+  // candidate with data can lead. If none can, look for data on a candidate that saw the term.
   const auto can_take_over = [&snapshot](const Entry* other) {
     return has_data(*other) && is_ready_after_pause(snapshot, *other);
   };
@@ -120,8 +120,8 @@ bool has_lost_data_of(Occasion occasion, const History& history, const Entry& en
   }
   const auto known = evidence_at(occasion, history, entry, keeper, position_at_promotion);
   if (!known) return false;
-  // A position counts only the writes since replication began. An empty service also lacks the
-  // data from before, so it lacks data of any keeper, in whatever history.
+  // A position counts only the writes since replication began. An empty service lacks the older
+  // data too, so it has lost data if `keeper` has any, even data with a different history id.
   const bool is_emptied = entry.position == 0 && known->had != 0 && has_data(keeper);
   return is_emptied || (entry.position < known->had && known->is_comparable);
 }

@@ -29,12 +29,13 @@ enum class Occasion : std::uint8_t {
   upgrade,              // a rollout wants to restart the host of `keeper` during a pause
 };
 
-// Whether the service of `entry` has lost data that the service of `keeper` still has. That is so
-// if `keeper` is ahead, and `entry` is empty or has dropped below one of its earlier positions.
-// Only Occasion::re_election uses `position_at_promotion`, which is empty if it is unknown.
+// Whether the service of `entry` has lost data that the service of `keeper` still has. This is the
+// case if `keeper` is ahead, and `entry` is empty or has dropped below one of its earlier
+// positions. Only Occasion::re_election uses `position_at_promotion`, which is empty if it is
+// unknown.
 bool has_lost_data_of(Occasion occasion, const History& history, const Entry& entry,
                       const Entry& keeper, const Rank& position_at_promotion = {});
-// Of all known candidates for which has_lost_data_of() is true, returns the one with the most data.
+// Returns the candidate with the most data among the keepers for which has_lost_data_of() is true.
 const Entry* keeper_of_lost_data(Occasion occasion, const History& history,
                                  const std::map<std::string, Entry>& records, const Entry& entry);
 
@@ -53,9 +54,9 @@ struct PausedLeader {
 bool paused_leader_lacks_data(const History& history, const std::map<std::string, Entry>& records,
                               const PausedLeader& leader);
 
-// Whether the leader's service reports that it wrote its data itself, and no follower reports the
-// same. A service that reports this keeps its data across a restart. So if the leader's position
-// has dropped while failover was paused, an operator must have restored a backup on it.
+// Whether only the leader's service reports that it wrote its data itself. Services with this
+// report keep their data across a restart. So if the leader's position has dropped while failover
+// was paused, an operator must have restored a backup on the leader.
 bool is_only_writer(const std::map<std::string, Entry>& records, const History& history,
                     const Entry& leader);
 

@@ -21,7 +21,7 @@ const Entry* undemoted_leader(const History& history, const std::map<std::string
   // A failed promotion may have been partly carried out, so its term counts too.
   for (const Term& term : std::views::reverse(history.terms)) {
     const auto record = records.find(term.candidate);
-    // No replica follows an unpromoted leader, so with --copies it cannot acknowledge a write.
+    // Replicas follow only a promoted leader, so with --copies this term acknowledged no write.
     if (!term.promoted && record != records.end() && record->second.copies >= 2) continue;
     if (term.has_ended() && history.awaits_demotion(term) && record != records.end() &&
         demotion_blocks_failover(record->second)) {

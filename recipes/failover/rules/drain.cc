@@ -13,15 +13,15 @@ namespace {
 
 using DrainKind = DrainVerdict::Kind;
 
-// The checks are stricter than for a manual hand-over, since no operator is there to see a warning.
+// Check more strictly than for a manual hand-over, because no operator is there to see a warning.
 bool can_take_over(const History& history, const Entry& leader, const Entry& entry) {
   return !entry.is_drained && entry.current_rank() && has_followed_last_term(history, entry) &&
          !entry.follow_runs() && (!leader.max_lag || entry.settings.rank_changes);
 }
 
-// Prefers the candidate that a rollout has drained most recently: its host is finished, so it will
-// not have to hand over again. This preference outweighs differences in position among replicas
-// that have caught up, but does not outweigh a priority.
+// Prefers the candidate that a rollout has drained most recently, because that host is already
+// upgraded and need not hand over again. Among replicas that have caught up, this preference
+// outweighs differences in position. It does not outweigh a priority.
 const Place* successor_for_drain(const Snapshot& snapshot, const History& history,
                                  const Entry& leader) {
   const auto merit = [&](const Entry& entry) {
@@ -106,8 +106,9 @@ const Place* relief_for_last_resort(const Snapshot& snapshot, const History& his
   if (history.pause || !snapshot.ready || snapshot.ready->by_operator || snapshot.request) {
     return nullptr;
   }
-  // Without a number of copies, `last-resort` may mean that the service prefers another leader. A
-  // hand-over is safe in either case, as it is cancelled unless the successor gets every write.
+  // If the service reports no number of copies, `last-resort` may just mean that it prefers another
+  // leader. A hand-over is safe anyway, because it is cancelled unless the successor gets every
+  // write.
   const bool knows_copies = leader->notes.copies != 0 || leader->alone.may_be_lowered;
   const bool is_alone =
       has_unreplicated_writes(*leader) || commits_with_too_few(leader->notes, leader->copies);

@@ -29,8 +29,8 @@ DrainVerdict decide_drain(const Snapshot& snapshot, const History& history);
 DrainVerdict decide_drain_of(const std::string& candidate, const Snapshot& snapshot,
                              const History& history);
 
-// The candidate to which a leader should hand over if it was elected as a last resort, or null. The
-// leader tries that once. It stays if an operator has chosen it, or if it has unreplicated writes.
+// If the leader was elected as a last resort, returns the candidate to hand over to, or null. The
+// leader tries only once. A leader with unreplicated writes, or chosen by an operator, stays.
 const Place* relief_for_last_resort(const Snapshot& snapshot, const History& history);
 
 // Non-null if a rollout wants the host of the first candidate in the queue out of service.

@@ -14,7 +14,7 @@ namespace conclave::election {
 // may be missing if the candidate has stopped or has not read the election yet.
 Reason bar_to_leading(const Snapshot& snapshot, const Entry& entry);
 
-// Each value includes the ones before it.
+// When a candidate must be able to lead. Each value also accepts the cases listed before it.
 enum class When : std::uint8_t {
   now,          // the candidate is in the queue, or is about to join it
   soon,         // it may first wait for a better candidate
@@ -42,8 +42,8 @@ inline bool is_lock(const Place& place) {
   return !place.entry && is_lock_key(place.kv.key, place.kv.value);
 }
 
-// The values of the running candidates that `own_value` might have to follow, now or after a
-// failover. Those whose service is known to be out of order are left out. The values are sorted.
+// The sorted values of the running candidates that `own_value` might have to follow, now or after a
+// failover. Candidates whose service is known to be failing are left out.
 std::vector<std::string> possible_leaders(const Snapshot& snapshot, std::string_view own_value);
 
 }  // namespace conclave::election

@@ -34,8 +34,8 @@ bool has_old_numbering(const Term& term, const Entry& leader, const Rank& positi
                        const std::string& history) {
   const Renumbering& renumbering = renumbering_of(term, leader);
   if (renumbering.old_history.empty() || position < renumbering.old_position) return false;
-  // A service that has restarted during its term may report no history id until it is demoted. In
-  // that case, a jump in its position shows that it uses the old numbering again.
+  // A service that has restarted during its term may report no history id until it is demoted. A
+  // jump in its position then shows that the service is back to the numbering before the promotion.
   if (history.empty()) return leader.position < renumbering.old_position;
   return history == renumbering.old_history;
 }

@@ -11,18 +11,18 @@ namespace conclave::election {
 // counts. But a service may also rename a history without changing its data. These pure functions
 // tell the two cases apart.
 
-// The latest name of the history that began in `term`, or "" if the term's promotion began none.
-// `entry` is used if it belongs to the term's leader, which learns a name before the store does.
+// Returns the latest name of the replication history that began in `term`, or "" if none began. If
+// `entry` belongs to the term's leader, its name is used, as it may be newer than the stored name.
 const std::string& history_of(const Term& term, const Entry& entry);
 const Renumbering& renumbering_of(const Term& term, const Entry& entry);
 
-// Whether the candidate's data is known to have diverged from the leader's. That is so if the
+// Whether the candidate's data is known to have diverged from the leader's. This is the case if the
 // leader began a new history in `term`, and the candidate reports none of that history's names.
 bool is_of_other_history(const Term& term, const Entry& entry);
 
-// Whether the service of the term's `leader` has reverted to the history in which it was elected,
-// as after a restart, and still has all its data from that time. `position` and `history` are the
-// new reading, and `leader` holds the previous reading.
+// Whether the leader's service has gone back to the history id that it had before its promotion,
+// and still has all its data from that time. A restart can cause this. `position` and `history` are
+// the new reading, and `leader` holds the previous reading.
 bool has_old_numbering(const Term& term, const Entry& leader, const Rank& position,
                        const std::string& history);
 

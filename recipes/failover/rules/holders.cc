@@ -76,8 +76,8 @@ void Holders::add_earlier_terms_of_same_leader() {
   }
 }
 
-// Counts the candidates that are in `leaders`, that might be replicating one of `leaders`, or that
-// last synced with the leader of one of `terms`.
+// Counts the candidates that may have the writes of `leaders`: the leaders themselves, their
+// possible replicas, and the candidates that last synced in one of `terms`.
 std::int64_t Holders::count_holders_of(const std::set<std::string>& leaders,
                                        const std::set<TermId>& terms) const {
   return std::ranges::count_if(records_, [&](const auto& record) {
@@ -109,9 +109,9 @@ bool Holders::has_comparable_position(const Entry& entry) const {
   return true;
 }
 
-// The position must have been read after the latest term ended. But if the winner of that term was
-// never promoted, a position read after the term before is good enough. This exception does not
-// apply to the winner itself.
+// The position must have been read after the latest term ended. If the winner of the latest term
+// was never promoted, a position read after the previous term is enough, except for the winner's
+// own position.
 bool Holders::has_reported(const Entry& entry) const {
   if (!entry.follower.is_detached) return false;
   for (const Term& term : std::views::reverse(history_.terms)) {
@@ -138,8 +138,8 @@ bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   // The former leader has every write that it acknowledged, unless it has lost data itself.
   const bool has_all = own.candidate == deciding_->candidate && !own.has_fallen_position();
   // If the data of `holder` has diverged from the last leader's, positions cannot be compared. Then
-  // assume that `holder` has writes that `own` lacks if `holder` led or followed in the last term
-  // that might have acknowledged a write, unless `own` has all of that term's writes.
+  // look at the last term that might have acknowledged a write. If `holder` led or followed in that
+  // term, count `holder` as ahead, unless `own` has all of the term's writes.
   if (is_of_other_history(*history_.last_promoted(), holder)) {
     return !has_all && (holder.synced == deciding_->id || holder.candidate == deciding_->candidate);
   }
@@ -236,13 +236,13 @@ Result<Limits> stricter_limits(const History& history, const Entry* leader, cons
   const bool is_vacant = history.last_promoted()->has_ended();
   if (has_led && !is_vacant) return limits;
   if (leader->copies != 0 && heir.can_detach && own.settings.rank_changes) {
-    // The smaller number is the stricter one: it lets fewer servers be ahead of the next leader.
+    // A smaller --copies is stricter, because fewer servers may then be ahead of the next leader.
     if (limits.copies == 0 || leader->copies < limits.copies) limits.copies = leader->copies;
     limits.max_lag = limits.max_lag.value_or(kAnyLag);
   } else if (leader->copies != 0 && !has_led && !own.settings.never_leads) {
     return lack_of_hooks(*leader);
   }
-  // The lag matters only in a failover. Until then, `status` can show that the flags differ.
+  // Adopt a stricter --max-lag only in a failover, so that `status` can show the differing flags.
   const bool is_stricter = leader->max_lag.value_or(kAnyLag) < limits.max_lag.value_or(kAnyLag);
   if (is_vacant && is_stricter && own.settings.rank_changes) limits.max_lag = leader->max_lag;
   return limits;
@@ -257,7 +257,8 @@ Result<const Entry*> source_of_limits(const Snapshot& snapshot, const Entry* lea
   if (leader != nullptr && (leader->max_lag || leader->settings.is_asynchronous)) {
     return (leader->copies != 0 ? can_count : own.settings.rank_changes) ? leader : nullptr;
   }
-  // The default of --copies 2 would stop failovers at this site. A single host has no failover.
+  // The leader reports only one copy, so the default of --copies 2 would block failovers. A single
+  // host is exempt, because it never fails over.
   if (leader != nullptr && heir.has_default && leader->notes.copies == 1 &&
       (leader->candidate != own.candidate || snapshot.records.size() > 1)) {
     return Error{Errc::refused,
@@ -265,7 +266,7 @@ Result<const Entry*> source_of_limits(const Snapshot& snapshot, const Entry* lea
                      "can lose writes; accept that with --max-lag N or --copies 1, or make its " +
                      "writes wait for a replica and give --copies 2"};
   }
-  // We may be the first to lead, with --copies forgotten. So also look at the other candidates.
+  // The user may have forgotten --copies on the first leader, so check the other candidates too.
   for (const Entry* other : snapshot.running()) {
     if (can_count && other->copies > own.copies) return other;
   }

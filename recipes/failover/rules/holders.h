@@ -44,7 +44,7 @@ class Holders {
   std::vector<std::string> possibly_ahead_of(const Entry& own) const;
 
   // Returns a former leader that may have unreplicated writes (alone.h) that `own` lacks, or null.
-  // Only that leader's position can rule this out. Returns `own` if `own` has lost such writes.
+  // Only the former leader's position can clear it. Returns `own` if `own` has lost its own writes.
   const Entry* lone_leader_ahead_of(const Entry& own) const;
 
   // Whether another candidate could take over if the current leader failed now.
@@ -56,8 +56,8 @@ class Holders {
  private:
   void add_earlier_terms_of_same_leader();
   // Whether the candidate has led, or synced with a leader, in or after the last term that may have
-  // acknowledged a write. If it has diverged since, it cannot lead. But it may still have
-  // acknowledged writes, so the other candidates must compare their data with it.
+  // acknowledged a write. A candidate that has diverged since cannot lead, but may still have
+  // acknowledged writes. So the other candidates must still compare their data with its data.
   bool shares_history(const Entry& entry) const;
   std::int64_t count_holders_of(const std::set<std::string>& leaders,
                                 const std::set<TermId>& terms) const;
@@ -87,8 +87,8 @@ struct Heir {
   bool has_default = false;       // its hooks imply --copies 2
   std::optional<Limits> given{};  // its own flags, if it has any
 };
-// Returns the limits of a candidate that has flags of its own. The last leader's limits hold where
-// they are stricter, until a candidate with other flags leads. Fails like source_of_limits().
+// Returns --copies and --max-lag for a candidate that sets its own flags. Stricter values of the
+// last leader apply until a candidate with other flags leads. Fails like source_of_limits().
 Result<Limits> stricter_limits(const History& history, const Entry* leader, const Entry& own,
                                const Heir& heir);
 // Returns the candidate from which `own` inherits --copies and --max-lag, or null if there is none.
@@ -96,8 +96,8 @@ Result<Limits> stricter_limits(const History& history, const Entry* leader, cons
 Result<const Entry*> source_of_limits(const Snapshot& snapshot, const Entry* leader,
                                       const Entry& own, const Heir& heir);
 
-// Whether a candidate without --copies is ready to lead next. If the others stayed out of the queue
-// because of that flag, that candidate would be promoted, even if they have more data.
+// Whether a candidate without --copies is ready to lead next. The other candidates then ignore
+// --copies too. Otherwise they might stay out of the queue, and lose although they have more data.
 bool is_copies_overruled(const Snapshot& snapshot);
 // Returns `own` for decide(), with --copies cleared if nobody leads and is_copies_overruled().
 Entry with_copies_in_force(const Snapshot* snapshot, Entry own);

@@ -8,7 +8,7 @@ namespace conclave::election {
 namespace {
 
 constexpr Duration kReplayDelayMax = std::chrono::seconds(1);
-// A leader samples its successor's replay at this interval, and accepts one interval's backlog.
+// A leader checks its successor's replay this often, and accepts a backlog of one interval.
 constexpr Duration kSampleInterval = std::chrono::seconds(3);
 
 // `lag` must not be negative. The result cannot overflow.
@@ -26,7 +26,7 @@ void ReplayPace::on_reading(Instant now, std::int64_t position, std::int64_t lag
     return;
   }
   has_lagged_ = true;
-  // The position falls when a service discards data, which then never has to be applied.
+  // The position drops when a service discards data, so forget the backlog of the discarded data.
   if (!backlog_ || position < backlog_->position) {
     backlog_ = Backlog{position, now};
   } else if (applied_position(position, lag_) >= backlog_->position) {

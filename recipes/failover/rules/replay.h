@@ -10,8 +10,8 @@
 
 namespace conclave::election {
 
-// A replica must apply (replay) all data that it has received before it can lead. These rules keep
-// that time out of a planned hand-over. They never decide whether a candidate has enough data.
+// A replica must apply (replay) all data that it has received before it can lead. These rules make
+// a planned hand-over wait for the replay. They never decide whether a candidate has enough data.
 
 // How long a leader keeps serving while it waits for its successor's replay.
 inline constexpr Duration kReplayTimeout = std::chrono::seconds(30);
@@ -30,7 +30,7 @@ class ReplayPace {
   bool has_lagged() const { return has_lagged_; }
   bool is_prompt() const { return state_ == State::prompt; }
   // The latest lag if the replay is slow, and otherwise 0. The small lag of a healthy replica
-  // changes with each reading, and publishing it would cost a write each time.
+  // changes with each reading, and publishing the lag would cost a write each time.
   std::int64_t lag_if_slow() const { return state_ == State::slow ? lag_ : 0; }
 
  private:
@@ -49,7 +49,7 @@ class ReplayPace {
 };
 
 // Returns `entry` with its rank lowered to the position that it has applied. A planned hand-over
-// compares these ranks, because its successor gets the remaining data from the leader anyway.
+// compares these ranks, because the successor will receive any missing data anyway.
 Entry ranked_by_replay(Entry entry);
 
 // Whether the leader should keep serving, because the successor of the pending hand-over has yet to

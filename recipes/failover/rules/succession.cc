@@ -50,7 +50,7 @@ bool has_followed_last_term(const History& history, const Entry& entry) {
   const Term* last = history.last_promoted();
   if (last != nullptr && is_of_other_history(*last, entry)) return false;
   if (!entry.settings.must_follow || last == nullptr || entry.synced == last->id) return true;
-  // If the leader was re-elected without a demotion, having synced in its earlier term is enough.
+  // If the leader was re-elected without a demotion, a replica that synced before is still in sync.
   for (const Term* term = last; term != history.terms.data(); --term) {
     if (term[-1].why_ended() != TermEnd::re_elected || term[-1].candidate != last->candidate) break;
     if (entry.synced == term[-1].id) return true;

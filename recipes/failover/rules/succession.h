@@ -13,20 +13,20 @@
 
 namespace conclave::election {
 
-// A hand-over deletes the queue keys ahead of the successor's `key`, but must spare those of other
-// clients, such as etcdctl. Returns the first such key that is in the way, or null.
+// A hand-over deletes the queue keys ahead of the successor's `key`, but must not delete the keys
+// of other clients, such as etcdctl. Returns the first of their keys ahead of `key`, or null.
 const Place* obstacle_before(const Snapshot& snapshot, std::string_view key);
 
 // Whether the candidate is the last promoted leader, or has synced with it by running its
-// --on-follower hook. A candidate without that hook has nothing to sync, and always counts.
+// --on-follower hook. Always true for a candidate without the hook.
 bool has_followed_last_term(const History& history, const Entry& entry);
-// Whether the candidate has synced with the most recently promoted leader. While that leader is
-// still in office, a candidate that synced with the leader before also counts, unless the candidate
-// has tried to follow the new leader and failed.
+// Whether the candidate has synced with the most recently promoted leader. During that leader's
+// term, having synced with the previous leader is enough. The exception ends if the candidate tries
+// to follow the new leader and fails.
 bool is_in_sync(const History& history, const Entry& entry);
 
 // Estimates the candidate's replication position. A follower that is keeping up publishes its
-// position rarely, to save writes, so it is assumed to have reached the last leader's.
+// position rarely, to save writes, so assume that it is at the last leader's position.
 Rank likely_position(const History& history, const Entry& entry);
 
 // Orders candidates: the candidate with the greater Ranking leads.

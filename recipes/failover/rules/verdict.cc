@@ -102,7 +102,7 @@ std::optional<Verdict> objection_to_data(const Situation& at) {
   if (at.own.copies != 0 && at.snapshot->acting_leader() == nullptr) {
     holders.emplace(at.history, at.records, at.own.copies);
   }
-  // With --copies, what counts is the last leader that could acknowledge writes.
+  // With --copies, compare with the last leader that could acknowledge writes.
   if (holders ? !holders->has_comparable_position(at.own) : !is_in_sync(at.history, at.own)) {
     return stay_out(Reason::out_of_sync);
   }
@@ -128,7 +128,7 @@ const Entry* better_absentee(const Situation& at) {
     if (running != nullptr && can_lead(*at.snapshot, *running, When::if_forced) &&
         !running->reading.is_missing) {
       // The leadership can be passed only to a candidate that is in the queue and is not waiting
-      // for others. A running candidate that has not got that far is therefore treated as absent.
+      // for others. So treat any other running candidate as absent.
       const bool is_queued = at.snapshot->place_of(running->key) != nullptr;
       if ((is_queued && !running->waits_for_better()) || running->is_held_by_max_lag()) continue;
       ranking.rank = running->rank;
@@ -146,8 +146,8 @@ const Entry* better_absentee(const Situation& at) {
   return best;
 }
 
-// Whether waiting for absent candidates is useless, because there is a leader, this candidate has
-// been chosen, or another candidate in the queue has finished its own wait and will lead.
+// Whether waiting for absent candidates is pointless. It is if there is a leader, if this candidate
+// has been chosen, or if another queued candidate has finished waiting and will lead.
 bool is_choice_in_flight(const Situation& at) {
   const Snapshot& snapshot = *at.snapshot;
   if (snapshot.acting_leader() != nullptr || snapshot.invitation_for(at.own.key) != nullptr) {
@@ -181,7 +181,7 @@ std::optional<Verdict> objection_while_silent(const Situation& at) {
 }
 
 // During its first TTL, a candidate stays out of the queue if a better candidate is known but not
-// ready yet. Otherwise the first one to restart after an outage would win, even with older data.
+// ready yet. Otherwise the first to restart after an outage would win, even with older data.
 std::optional<Verdict> objection_after_return(const Situation& at) {
   if (is_choice_in_flight(at)) return std::nullopt;
   if (!at.own.in_first_ttl) return objection_while_silent(at);
@@ -197,9 +197,9 @@ std::optional<Verdict> objection_after_return(const Situation& at) {
   return std::nullopt;
 }
 
-// A leader may restart empty, or from an old dump, before any replica has followed it. It is then
-// the only candidate in sync, and the replicas would copy it. So it stays out for up to two TTLs
-// while a candidate that has its data can lead. With max_lag, objection_to_data() decides.
+// A leader may restart empty, or from an old dump, before any replica has followed it. It would be
+// re-elected, and the replicas would copy the loss. So it stays out of the queue for up to two TTLs
+// while a candidate with the lost data can lead. With max_lag, objection_to_data() decides.
 std::optional<Verdict> objection_to_leader_without_data(const Situation& at) {
   const Instant until = std::max(at.vacant_since, at.recovered_at) + 2 * at.ttl;
   if (at.own.max_lag || is_forced(at) || at.now >= until) return std::nullopt;
@@ -265,9 +265,9 @@ const Entry* rival_with_outdated_position(const Situation& at) {
   return rivals.size() > 1 && outdated != rivals.end() ? *outdated : nullptr;
 }
 
-// Whether this candidate decides without --copies, although that flag is in use. Such an election
-// replaces a crashed leader before positions have been published, and the best candidate may be
-// outside the queue. So the first candidate waits for the others, as it does with a maximum lag.
+// Whether this candidate lacks --copies while another candidate has it. The best candidate may then
+// be outside the queue, and a crashed leader could be replaced before positions are published. So
+// the first candidate waits for the others, as it does with a maximum lag.
 bool is_mixed(const Situation& at) {
   return at.own.copies == 0 && std::ranges::any_of(at.snapshot->running(), &Entry::copies);
 }
@@ -292,7 +292,7 @@ bool is_known_complete(const Situation& at) {
          at.history.last_promoted() != nullptr;
 }
 
-// Whether the positions that we have seen will let `other` into the queue, once it sees them too.
+// Whether `other` will pass its --copies check, once it sees the positions that we have seen.
 bool will_meet_copies(const Situation& at, const Entry& other) {
   if (other.copies == 0) return false;
   // Our stored record may not have our latest position yet.
@@ -343,7 +343,7 @@ Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
 }
 
 // The time at which the first candidate stops waiting for a position or a better candidate. If
-// --copies shows that it has every write, the time already spent without a leader counts too.
+// --copies proves that it has every write, the wait is counted from the loss of the leader.
 Instant end_of_comparison(const Situation& at) {
   const Instant latest =
       at.has_turn_since + (at.own.max_lag || is_mixed(at) ? at.ttl : kEnteringTimeout);
@@ -357,7 +357,7 @@ Instant end_of_comparison(const Situation& at) {
 // that a restore has removed.
 Instant end_of_wait_for_position(const Situation& at, const Entry& other) {
   const Instant until = end_of_comparison(at);
-  // `other` disables our --copies, but may be dead. It will report, fail or lose its lease.
+  // `other` makes us ignore --copies, but may be dead. Wait until it reports, fails or expires.
   const auto stored = at.records.find(at.own.candidate);
   const bool is_overruled = stored != at.records.end() && stored->second.copies > at.own.copies;
   if (is_overruled && other.copies == 0 && other.reason == Reason::none) return Instant::max();
@@ -489,8 +489,8 @@ bool has_everybody_reported(const Snapshot& snapshot, const History& history,
 
 // 3. Should the first candidate in the queue give way to another?
 
-// A candidate that was itself chosen as successor does not give way to a better one, or changing
-// priorities could pass the leadership around for ever.
+// A candidate that was chosen as successor does not give way to a better candidate. Otherwise
+// changing priorities could pass the leadership around for ever.
 const Place* better_in_queue(const Snapshot& snapshot, const History& history, const Entry& own) {
   if (const Place* leader = returning_leader(snapshot)) return leader;
   return snapshot.given ? nullptr : better_than(snapshot, history, Ranking::of(history, own));

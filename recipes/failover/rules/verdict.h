@@ -73,8 +73,8 @@ Verdict decide(const Situation& at);
 // operator has paused failover. Followers may stay in the queue as long as another candidate leads.
 bool is_held_by_pause(const Snapshot& snapshot, const History& history,
                       const std::string& queue_key);
-// Whether the candidate's replication position is recent enough to elect it: read after its last
-// hook ended and, if nobody leads, after the last term ended. Always true without --max-lag.
+// Whether the candidate's replication position is recent enough for an election. It must be from
+// after the last hook and, if nobody leads, after the last term. Always true without --max-lag.
 bool has_fresh_position(const History& history, const Entry& entry);
 // Whether the candidate should keep waiting, because a possibly better one is loading its data.
 bool awaits_loading(const Snapshot& snapshot, const History& history, const Entry& own);

@@ -53,8 +53,8 @@ void take_request(Snapshot& snapshot, const KeyValue& kv) {
   if (!request->entry.empty() && (snapshot.request || snapshot.acting_leader() == nullptr)) {
     snapshot.invitation = request;
   }
-  // The successor is now first, but the key that tells it that it was chosen is missing, because
-  // the old leader died or the store was full. The request has the same information.
+  // The successor is now first, but the `given` key that announces the choice is missing, because
+  // the old leader died or the store was full. Take the same information from the request.
   if (!snapshot.given && snapshot.is_head(request->to)) snapshot.given = request->given();
 }
 
@@ -237,8 +237,8 @@ void Signal::set_outcome(RequestOutcome outcome) {
 }
 
 Signal Signal::given() const {
-  // A leader that an operator chose is never preempted. A rollout's choice must not get that
-  // protection, or the old leader could not take over again after its upgrade.
+  // A leader that an operator chose is never preempted. A leader that a rollout chose must be
+  // preemptible, or the old leader could not take over again after its upgrade.
   return {.key = to,
           .by_operator = by_operator && for_drain == 0,
           .round = round,
@@ -394,7 +394,7 @@ const Signal* Snapshot::pending_request() const {
 
 const Place* Snapshot::acting_leader() const {
   if (queue.empty() || is_lock(queue.front())) return nullptr;
-  // If an operator has forced a leader out, its key may outlast its status. It is not etcdctl's.
+  // After --break, a Conclave leader's key may outlast its status. Do not take it for etcdctl's.
   const bool is_foreign = !queue.front().entry && !session::is_broken_leader(queue.front().kv);
   return ready || is_foreign ? &queue.front() : nullptr;
 }
@@ -442,7 +442,7 @@ History Snapshot::observe(History known, std::int64_t now_ms) const {
     if (leader->entry) term.candidate = leader->entry->candidate;
   }
   // If the store lost the leader's key while failover was paused, that leader is still promoted and
-  // will recreate the key. So its term counts as the latest, even if another has led meanwhile.
+  // will recreate the key. So its term counts as the latest, even if others have led meanwhile.
   if (const Term* paused = known.awaited_term(); paused != nullptr && queue.empty()) {
     known.make_latest(*paused);
   }

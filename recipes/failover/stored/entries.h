@@ -115,7 +115,7 @@ struct Entry {
     // True if the service has ever reported a replay lag. A hand-over to it then waits for
     // `replayed_for_request`.
     bool has_replay_lagged = false;
-    // The revision of a hand-over request, if the service has applied nearly all of its data since.
+    // The revision of the latest hand-over request for which the service has finished its replay.
     std::int64_t replayed_for_request = 0;
   };
   // The state of a leader that commits with fewer copies than --copies says, or has done so.
@@ -148,7 +148,7 @@ struct Entry {
     std::string address{};  // empty if the candidate does not use failsafe mode
     std::int64_t run = 0;
     // In failsafe mode, the id of a former leader's list of peers. By setting this, the candidate
-    // announces that every promise it gave that leader (not to lead) has expired.
+    // announces that all its promises not to lead have expired.
     std::int64_t released_roster = 0;
     bool leads_without_key = false;  // the leader's key has expired, but it keeps leading
     std::int64_t ttl_ms = 0;  // 0: the mode is off, or release 0.8 or earlier has stored the record
@@ -171,8 +171,8 @@ struct Entry {
   // lower `position` means that data was lost. Empty unless `position` is lower or is outdated.
   Rank highest_position{};
   Provenance provenance{};  // `replay_lag` is 0 unless the replay is slow; see rules/replay.h
-  // The leader's history id at the time when this candidate followed it, if our service then
-  // reported a different id. This stays valid until our service's id changes again.
+  // The history id of the leader that we have followed, if our service reported a different id at
+  // the time. The value stays valid until our service's id changes again.
   std::string followed_history{};
   Reading reading{};
   Follower follower{};
@@ -230,7 +230,7 @@ enum class RequestOutcome : std::uint8_t {
   // The successor cannot take over, or the leader's service has refused. Nothing was demoted.
   refused,
   // The leader's demotion failed, or its service refused a hand-over that another candidate asked
-  // for. If an operator asked, that outcome is `refused`.
+  // for. The refusal of an operator's request is stored as `refused` instead.
   cancelled,
   behind,  // the successor has not reached the leader's final position in time
   other,   // an outcome that a later release has stored

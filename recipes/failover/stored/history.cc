@@ -67,7 +67,7 @@ void add_knowledge(Term& term, const Term& known) {
     term.new_history = known.new_history;
     term.position = known.position;
   }
-  // Keep the later name of the history, and the details that a term stored by release 0.5 lacks.
+  // Keep the newer history id. Also fill in the details that release 0.5 did not store.
   if (known.renumbering.had_name(term.new_history)) {
     term.new_history = known.new_history;
     term.renumbering = known.renumbering;
@@ -230,8 +230,8 @@ void History::make_latest(const Term& term) {
 void History::trim() {
   if (terms.size() <= kTermsMax) return;
   std::vector<Term> kept;
-  // A winner whose promotion is not recorded may still have accepted writes (rules/holders.h). Keep
-  // its first term since the last promoted term, which has the position where those writes begin.
+  // A winner whose promotion is not recorded may still have accepted writes (rules/holders.h). So
+  // keep the winner's first term after the last promotion, which records where those writes begin.
   std::set<std::string> winners;
   for (std::size_t i = 0; i < terms.size(); ++i) {
     const Term& term = terms[i];

@@ -17,8 +17,8 @@ namespace conclave::election {
 // Identifies a term; 0 means none. It is a hash of the leader's key. The fencing token would not be
 // unique, because revisions restart in a wiped store.
 using TermId = std::int64_t;
-// Stands in for the last term that a candidate has followed, if the candidate started before the
-// election had its first leader.
+// The value of a candidate's last followed term if the candidate started before the election had
+// its first leader.
 inline constexpr TermId kBeforeAnyTerm = 1;
 
 // `fence` is hashed too if the key belongs to a client such as etcdctl, which reuses its key.
@@ -135,7 +135,7 @@ struct History {
   void make_latest(const Term& term);
   // Drops old terms, except those needed to choose the next leader or to finish a demotion.
   void trim();
-  // Whether the store's copy, `stored`, needs no update from this one. The current leader's
+  // Whether the store's copy, `stored`, is as up to date as this copy. The current leader's
   // replication position is ignored, because it changes constantly and is stored in another key.
   bool is_stored_as(const History& stored) const;
 

@@ -44,7 +44,7 @@ class MissingInstances {
     return by_id_.contains(id) && (is_last_resort_ || !not_kept_.contains(id));
   }
   // Call this for each view in which is_kept() may have changed. It sets or clears `dropped_at`.
-  // An instance that the views have left out for too long stays out, even if it is_kept().
+  // An instance that the views have left out for too long stays out, even if is_kept() is true.
   void note_view(const std::string& id, Instant now);
   bool keeps_any() const { return by_id_.size() > (is_last_resort_ ? 0 : not_kept_.size()); }
 

@@ -49,7 +49,7 @@ std::vector<HostRecord> merged_records(std::vector<HostRecord> records) {
       continue;
     }
     HostRecord& all = merged.back();
-    if (one.kind == HostRecord::Kind::instance) continue;  // The second is its presence record.
+    if (one.kind == HostRecord::Kind::instance) continue;  // The duplicate is a presence record.
     if (all.name.empty()) all.name = one.name;
     if (all.state.empty()) std::tie(all.state, all.version) = std::tie(one.state, one.version);
     if (!one.fingerprint.empty() && (one.is_live || all.fingerprint.empty()))
@@ -59,9 +59,9 @@ std::vector<HostRecord> merged_records(std::vector<HostRecord> records) {
   return merged;
 }
 
-// Handles records that one host wrote on behalf of another. Such a writer has several ids in one
-// rollout, or (like a container) registers an address that another host has. Behind NAT, no host
-// has the address, so the record keeps its writer.
+// Clears the writer of a record that was written on behalf of another host. Its writer has several
+// ids in one rollout, or (like a container) registers another host's address. Behind NAT, no host
+// has the registered address, so the record keeps its writer.
 void disown_proxies(std::vector<HostRecord>& records) {
   std::unordered_map<std::string, int> ids;
   std::unordered_set<std::string_view> claimed;

@@ -8,8 +8,8 @@
 #include "conclave/base/result.h"
 #include "conclave/store/store.h"
 
-// Nothing registers a host. The hosts are put together from the records that their processes have
-// written, and every command that takes a host looks it up here. No name server is asked.
+// Hosts do not register. The list of hosts is built from the records that their processes have
+// written. Every command that takes a host looks it up here, without using DNS.
 namespace conclave {
 
 // A member, a candidate, an instance or a rollout's host, with what its record says about the host.
@@ -18,8 +18,8 @@ struct HostRecord {
   Kind kind = Kind::instance;
   std::string item{};  // the name of the election, the service or the rollout
   std::string id{};    // the member's name, the candidate's value, or the id in `item`
-  // The host name and the fingerprint of the writer. They are empty if the record lacks them, or
-  // if it was written for another host.
+  // The host name and the fingerprint of the writer. Both are empty if the record lacks them, or
+  // was written for another host.
   std::string name{};
   std::string fingerprint{};
   std::vector<std::string> aliases{};  // addresses and further names, in canonical form

@@ -18,7 +18,7 @@ Location Location::of_instance(const registry::EntryName& name, const KeyValue& 
   const auto external = instance->metadata.find("external");
   const bool is_stated = external != instance->metadata.end() && external->second == "false";
   const bool is_known = is_stated || instance->runs_at_announcer;
-  // Only the entries of `conclave elect --register` have a fingerprint but name no announcer.
+  // Only `conclave elect --register` writes a fingerprint without an announcing process.
   const bool is_candidate = registry::announcer_of(kv) == registry::Announcer{};
   return {.host = host_of(*instance),
           .origin = origin,
@@ -35,7 +35,7 @@ LocatedHost LocatedHost::of(const std::string& drain_host, const std::vector<std
   };
   add(drain_host);
   std::ranges::for_each(aliases, add);
-  // Aliases imply --drain. If drain_host is not among them, an operator has named it.
+  // Only --drain gives aliases. If drain_host is not an alias, an operator has named it.
   if (!drain_host.empty() && machine.hosts.size() > 1) {
     const std::string& first = machine.hosts.front();
     const bool is_everywhere = is_loopback(first) || is_default_bridge_address(first);
@@ -60,8 +60,8 @@ Match match(const LocatedHost& machine, const Location& location) {
     };
     const bool is_from_here = is_same_network(machine.fingerprint, origin.fingerprint) ||
                               has_name(network_in(origin.fingerprint));
-    // A clone looks like this host after a reboot. So if a record is from another boot and carries
-    // its writer's own address, it matches only if this host has that address too.
+    // A cloned host looks like this host after a reboot. So a record from another boot that has its
+    // writer's own address matches only if this host has the same address.
     const bool is_alike =
         installation_in(machine.fingerprint) == installation_in(origin.fingerprint);
     const bool may_be_own = is_from_here || (is_alike && machine.may_have_rebooted);

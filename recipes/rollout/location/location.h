@@ -14,9 +14,9 @@ struct Holder;
 
 // What the record of an instance, a candidate or a member says about the place where it runs.
 struct Location {
-  std::string host{};  // The host in its address, in canonical form. Empty if that tells nothing.
-  registry::Origin origin{};  // Empty in the records of etcd, of release 0.5, and of people.
-  // True if the process runs on the host that wrote the record, whatever its address. That holds
+  std::string host{};  // The host in its address, in canonical form. Empty if it names no machine.
+  registry::Origin origin{};  // Empty if etcd, release 0.5 or a person wrote the record.
+  // True if the process runs on the host that wrote the record, whatever its address. This is true
   // for candidates and members, and for instances that are registered as local.
   bool is_writer = false;
   std::string host_name{};  // The writer's host name. Set it only if no address names the machine.
@@ -50,7 +50,7 @@ struct LocatedHost {
 
 enum class Match : std::uint8_t {
   no,
-  // Only the host name agrees. That counts if nothing else of the same election or cluster matches.
+  // Only the host name matches. This is used if no other member of the election or cluster matches.
   namesake,
   yes,
 };

@@ -111,8 +111,8 @@ void NameFinder::learn_alias(const std::string& name) {
   add_shared_name(name);  // The next run starts with these names.
 }
 
-// A container with a published port may register the address of its machine's bridge, which other
-// machines have too. Two instances with the same port show that several machines do that.
+// A container with a published port may register the address of its machine's bridge. Other
+// machines have the same address, so it is no alias if two instances there have the same port.
 void NameFinder::learn_bridge(const std::string& bridge) {
   std::multiset<std::uint16_t> ports;
   for (const Entry& entry : entries_) {
@@ -152,9 +152,9 @@ void NameFinder::learn_watched_hosts(const Entries& remote) {
   warn(listening, kAssumesNat);
 }
 
-// If an instance of the machine has the same port, `entry` is either a neighbor or the outside
-// address of that instance. An outside address is in none of the machine's ranges, and it is public
-// or belongs to another service.
+// If a local instance has the same port, `entry` is either on a neighboring machine, or is the
+// local instance's outside address. An outside address is in none of this machine's address ranges,
+// and is either public or registered for another service.
 bool NameFinder::is_neighbor(const Entry& entry) const {
   const AddressRange range = range_of(facts_.resolve(entry.location.host));
   const auto is_in_range = [range](const std::string& host) { return range_of({host}) == range; };
@@ -168,8 +168,9 @@ bool NameFinder::is_neighbor(const Entry& entry) const {
 }
 
 // `foreign` are the instances that this machine has registered at addresses that no machine is
-// known to have. Either a router forwards such an address to this machine, or the machine announces
-// another one. A machine has one outside address, and a forwarded port must listen on it.
+// known to have. Either a router forwards the address to this machine, or this machine registers
+// instances for another machine. A machine has one outside address, and a forwarded port must
+// listen on it.
 void NameFinder::learn_forwarded_address(Entries foreign) {
   std::erase_if(foreign, [this](const Entry* entry) {
     return entry->location.origin.fingerprint != facts_.machine.fingerprint;
@@ -244,7 +245,7 @@ FoundNames NameFinder::finish() && {
     if (!is_named && has_host(found_.machine.hosts, host)) continue;
     const std::vector<std::string> addresses = facts_.resolve(host);
     if (!is_named && std::ranges::any_of(addresses, is_here)) {
-      // Other machines may resolve the same name to themselves, so it is no alias.
+      // Other machines may resolve this name to themselves too, so it is not an alias.
       add_shared_name(host);
     } else {
       remote.push_back(&entry);

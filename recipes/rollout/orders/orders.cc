@@ -84,8 +84,8 @@ Result<void> replace_terms(const Keys& keys, const Snapshot& snapshot, const Rol
   return {};
 }
 
-// A skipped host that may be running its script keeps the permit for now, so that no other host
-// starts meanwhile. This needs a pinned permit, because only then does the host poll the permit.
+// A skipped host may still be running its script, so it keeps the permit for now, and no other host
+// starts. Only a permit that is pinned to a machine is kept, because only its host polls it.
 void take_permit(Holder holder, const RolloutOrder& order, Change& change) {
   if (order.kind != OrderKind::skip || holder.machine.empty() || !holder.failure.empty())
     return change.free_permit(holder, RolloutHost::State::skipped, order.reason);
@@ -112,7 +112,7 @@ Result<void> skip_host(const Snapshot& snapshot, const RolloutOrder& order, Chan
   record.reason = order.reason;
   change.write(snapshot.id, record);
   change.pass_canary(snapshot.id);
-  // The host might be taking a permit right now. Make that transaction fail.
+  // The host might be taking a permit right now. Make the host's transaction fail.
   change.cancel_admissions();
   return {};
 }
@@ -245,8 +245,8 @@ Txn silent_host_txn(const Keys& keys, const Snapshot& snapshot, std::int64_t now
   return change.txn();
 }
 
-// Each permit has a marker key (its receipt), which is not deleted here. A host that finds its
-// marker knows that its permit was revoked, not lost, even if a full store refused the put below.
+// Each permit has a marker key (its receipt), which is not deleted here. The receipt tells a host
+// that its permit was revoked rather than lost, even if a full store refused the put below.
 Txn forced_erase_txn(const Keys& keys, std::int64_t round) {
   Txn txn;
   txn.success = {Delete{.key = keys.root, .range_end = keys.deleted},
@@ -331,11 +331,12 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
   change.announce({event_of(order.kind), order.host, plan.terms.version, order.reason});
   Txn txn = change.txn();
   txn.compares.push_back(modified_at(keys.restored, snapshot.restored_revision));
-  // When creating a plan, fail if another plan was created and deleted since our read. If that
-  // plan's id were as high as ours, hosts would take our plan for deleted too.
+  // When creating a plan, fail if another plan was created and deleted since our read. The deleted
+  // plan's id may be as high as ours, and hosts would then treat our plan as deleted too.
   if (!snapshot.plan) txn.compares.push_back(modified_at(keys.deleted, snapshot.deleted_revision));
   // Fail if the failure count has changed since our read. A command with `if_revision` requires
-  // that, and `start` and `set` have checked their failure limit against the count that we read.
+  // this check. Also, `start` and `set` have checked their failure limit against the count that we
+  // read.
   if (order.if_revision != 0 || has_plan(order)) {
     txn.compares.push_back(modified_at(keys.failures, snapshot.failures_revision));
   }

@@ -30,8 +30,8 @@ RolloutPlan terms_of(const Snapshot& snapshot);
 Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutOrder& order,
                       std::int64_t now_ms);
 
-// Returns the transaction that frees the permit of a skipped host which has not acknowledged it. It
-// is empty if the snapshot's host has no such permit.
+// Returns the transaction that frees the permit of a skipped host that has not acknowledged the
+// skip. The transaction is empty if the snapshot's host holds no skipped permit.
 Txn silent_host_txn(const Keys& keys, const Snapshot& snapshot, std::int64_t now_ms);
 
 // Returns a transaction that deletes the rollout, even if its plan is unreadable. Its only put

@@ -13,8 +13,8 @@ RolloutPlan PlanChange::applied_to(RolloutPlan plan) const {
 }
 
 // `rollout set` changes only the settings on its command line. `rollout start` keeps the safeguards
-// too, because waiting hosts would otherwise get the new version without that protection. Even
-// --reset keeps the maintenance windows and blackouts, so that hosts do not upgrade at any hour.
+// too, because waiting hosts would otherwise get the new version without safeguards. Even --reset
+// keeps the maintenance windows and blackouts, so that hosts do not upgrade at any hour.
 Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
                                            const RolloutState& stored) const {
   const bool starts = kind == RolloutOrder::Kind::start;
@@ -86,7 +86,7 @@ Result<RolloutPlan> PlanChange::commit(const Rollout& rollout, RolloutOrder::Kin
                                              .local_zone = names_times ? local_zone_name() : ""});
     if (done) return plan;
     Error error = done.error();
-    // Inherited windows survive even --reset, so any time will do for this check.
+    // --reset keeps the inherited windows, so this check does not need the real time.
     if (inherited && error.code == Errc::invalid_argument && named().check(/*now_ms=*/0)) {
       error.message += " (settings are inherited from the last plan; change them, or add --reset)";
     }

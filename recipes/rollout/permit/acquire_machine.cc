@@ -28,9 +28,9 @@ constexpr Duration kRecheckPollInterval = std::chrono::minutes(1);
 constexpr Duration kLargeServicePollInterval = std::chrono::minutes(1);
 constexpr std::int64_t kLargeServiceInstances = 200;
 constexpr Duration kGroupPollInterval = std::chrono::seconds(3);
-// A host refused by its election is in no queue, and polls. It needs this long to see it may go.
+// A host that an election blocks is in no queue, and polls. Its next poll comes within this time.
 constexpr Duration kFollowersHeadStart = kGroupPollInterval + std::chrono::seconds(2);
-constexpr Duration kYieldMax = std::chrono::hours(1);  // A standing plan's queue may never end.
+constexpr Duration kYieldMax = std::chrono::hours(1);  // The queue might never become empty.
 constexpr Duration kSurveyPollInterval = std::chrono::milliseconds(10);
 constexpr std::size_t kComparesMax = 120;  // etcd takes 128 in a transaction by default.
 constexpr std::size_t kRecheckFailureMax = 1024;
@@ -168,7 +168,7 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   if (auto refusal = final_refusal(keys_, snapshot, request_)) {
     return refuse(clocks, reading, *std::move(refusal));
   }
-  // `rollout run` may have missed the response that granted a permit, and must release it.
+  // `rollout run` may hold a permit whose grant it never saw. It goes on, to release the permit.
   if (request_.rechecks_only && (snapshot.own() == nullptr || surveys_ != Surveys::always)) {
     return end(clocks,
                RolloutAdmission{.refusal = {RolloutReason::done, request_.id + " owes no recheck"},
@@ -203,7 +203,7 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
     reading.obstacles.push_back(*std::move(lack));
   }
   if (!reading.obstacles.empty()) {
-    // Report the shortage only if it is the sole obstacle. Otherwise it may end before it matters.
+    // Report the shortage only if it is the sole obstacle, as it may end before the others do.
     reading.short_group = reading.obstacles.size() == 1 ? reading.short_service : "";
     survey_.is_needed_by_group = false;
   }
@@ -218,8 +218,8 @@ AcquireMachine::Step AcquireMachine::next_step(Instant now, const Reading& readi
       (phase_ == Phase::direct || !waits_) && now >= grace_until_) {
     return Step::survey;
   }
-  // A host left drained may skip ahead, so find out whether this host is drained before waiting.
-  // The survey may also show that instances which keep_up attributes to this host run elsewhere.
+  // A host that was left drained may skip ahead, so check for a drain before waiting. The survey
+  // may also show that instances which keep_up attributes to this host run elsewhere.
   const StoredPlan& plan = snapshot.plan.value();
   if (surveys_ == Surveys::always && !request_.drain_host.empty() &&
       (!plan.terms.is_standing() || !reading.short_service.empty()) &&
@@ -248,7 +248,7 @@ AcquireMachine::Step AcquireMachine::next_step_in_queue(Instant now, const Readi
   }
   if (zone_full) return Step::leave_gate;
   if (!reading.gate.ahead.empty()) return Step::wait_behind;
-  // Any other obstacle also refuses the hosts behind this one.
+  // Change lanes only for keep_up, because other obstacles also block the hosts behind us.
   if (reading.find(RolloutReason::keep_up) != nullptr && reading.obstacles.size() == 1 &&
       phase_ != Phase::yielding) {
     return Step::yield;
@@ -294,10 +294,10 @@ void AcquireMachine::take_step(Clocks clocks, Reading& reading) {
   }
 }
 
-// Handles a host that will get no permit. Normally this ends the request with `refusal`. But a host
-// that has upgraded might still have to repeat its health check before the next wave. If the
-// request carries that check's result, the result is stored. Otherwise the caller is told to run
-// the check once it is due, and a request that cannot wait for that ends with `refusal`.
+// Handles a host that will get no permit. Normally this ends the request with `refusal`. But an
+// upgraded host may have to repeat its health check before the next wave. If the request carries
+// the check's result, the result is stored. Otherwise the caller is told to run the check once it
+// is due. A request that cannot wait until then ends with `refusal`.
 void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusal refusal) {
   const Snapshot& snapshot = reading.snapshot;
   if (refusal.reason != RolloutReason::done || !request_.rechecks || !owes_recheck(snapshot) ||
@@ -340,15 +340,15 @@ std::optional<std::string> AcquireMachine::need_to_store(const Reading& reading)
 }
 
 // Derives the host's zone and queue priority from the plan. Returns false if the caller must read
-// the store again. That is the case if the zone or the priority has changed, or if the last read
-// lacks the instances of the services that must keep a minimum up. `stays_out`: the host is held,
-// or its window is closed.
+// the store again. Another read is needed if the zone or the priority has changed, or if the last
+// read lacks the instances of the services that must keep a minimum up. `stays_out`: the host is
+// held, or its window is closed.
 bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading, bool stays_out) {
   const Snapshot& snapshot = reading.snapshot;
   const std::vector<RolloutPlan::KeepUp>& services = snapshot.plan.value().terms.keep_up;
   const bool is_next =
       reading.gate.ahead.empty() && (reading.gate.taken || reading.zone.ahead.empty());
-  // While a group blocks this host, do not read the services.
+  // Do not read the services while the cluster, an election or a service blocks this host.
   if (services_.needs(services,
                       (is_next || goes_first(reading)) && !survey_.is_needed_by_group && !stays_out,
                       is_read_stale_) &&
@@ -389,7 +389,7 @@ std::optional<Waiter> AcquireMachine::note_to_store(const Reading& reading) cons
   return Waiter{request_.id, request_.zone, since_ms_, until_ms};
 }
 
-// Stores the status note and, for a host that goes first, the group that blocks it.
+// Stores the status note. For a host that goes_first(), also stores which group blocks it.
 void AcquireMachine::write_note(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   Change change(keys_, snapshot, clocks.wall_ms);
@@ -448,8 +448,8 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
   }
   if (!reading.obstacles.empty()) survey_.yielded_at = -1;
   const bool may_be_needed = !survey_.missing_from.empty();
-  // A command for a single host rewrites the plan unchanged. That write needs to wake only the
-  // first host in the queue, and hosts whose rank depends on other hosts.
+  // A command for a single host rewrites the plan unchanged. The rewrite has to wake only the first
+  // host in the queue, and hosts whose rank depends on other hosts.
   const bool minds_others = is_first || done_refusal_ || may_be_needed || goes_first(reading) ||
                             reading.snapshot.record.begun;
   watches_.known_plan = minds_others ? "" : reading.snapshot.plan_value;
@@ -457,7 +457,7 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
   if (lease_.id == 0 && !done_refusal_) timers_.note_outage();
   if (is_read_stale_) return read(clocks);
   const bool awaits_canary = reading.find(RolloutReason::canaries_first) != nullptr;
-  // Another plan may leave the host drained meanwhile.
+  // Repeat the survey later, because another plan may leave the host drained meanwhile.
   if (awaits_canary && (!may_be_needed || reading.needs.are_canaries_stuck())) survey_.round = 0;
   std::int64_t wake_ms = reading.window_changes_ms;
   const auto wake_by = [&wake_ms, clocks](std::int64_t time_ms) {
@@ -531,7 +531,7 @@ void AcquireMachine::survey_groups(Clocks clocks, const Reading& reading) {
   const bool is_wanted =
       surveys_ == Surveys::always || (surveys_ == Surveys::for_keep_up && reading.capacity);
   if (!is_wanted) return admit(clocks, reading, {});
-  reads_briefly_ = false;  // The rules for groups look at each permit.
+  reads_briefly_ = false;  // Checking the groups needs all permits.
   if (reading.snapshot.permit_count != 0) return read(clocks);
   pending_ = Request::survey;
   survey_.reading = reading;
@@ -616,7 +616,7 @@ void AcquireMachine::apply_survey(Clocks clocks) {
   wait(clocks, reading, "", false);
 }
 
-// Set `has_news` if the survey may have changed the host's lane.
+// Set `has_news` if the survey may have changed the host's lane; see lane_rank().
 void AcquireMachine::wait_for_capacity(Clocks clocks, const Reading& reading, bool has_news) {
   survey_.lacked_capacity = true;
   if (need_to_store(reading)) return write_note(clocks, reading);
@@ -744,9 +744,9 @@ void AcquireMachine::on_timer(Clocks clocks) {
 }
 
 void AcquireMachine::give_up(Clocks clocks, bool cancelled) {
-  // If the caller has just delivered the health of the cluster and the elections, try for the
-  // permit despite the timeout. Reading that health is slow while a member is dead, so a host with
-  // a short timeout would otherwise never upgrade.
+  // If the caller has just delivered the health survey, try for the permit despite the timeout. A
+  // survey is slow while a member is dead, so a host with a short timeout would otherwise never
+  // upgrade.
   if (phase_ != Phase::ended && pending_ == Request::survey && !cancelled) apply_survey(clocks);
   if (phase_ == Phase::ended || giving_up_) return;
   giving_up_ = {clocks.now + machine::kRequestTimeout, cancelled};
@@ -770,7 +770,7 @@ Result<RolloutAdmission> AcquireMachine::answer_without_permit() const {
 }
 
 // Ends the request. The result is delivered only after the lease is revoked, so that the host
-// leaves no key in a queue. A new permit is delivered at once, as granting it deleted those keys.
+// leaves no key in a queue. A new permit is delivered at once, as its grant deleted the queue keys.
 void AcquireMachine::end(Clocks clocks, Result<RolloutAdmission> answer) {
   phase_ = Phase::ended;
   if (answer) answer->done_as_other_host = done_as_other_host_;

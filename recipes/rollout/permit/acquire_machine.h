@@ -114,7 +114,7 @@ class AcquireMachine {
   // The latest transaction that this host has sent to take a permit.
   struct Attempt {
     SavedPermit permit{};
-    // The transaction succeeds only if the count of started hosts still has this mod_revision.
+    // The transaction succeeds only if the tally of started hosts still has this mod_revision.
     std::int64_t tally_revision = 0;
     bool is_in_doubt = false;  // The transaction got no reply, so it may have succeeded.
   };
@@ -133,7 +133,7 @@ class AcquireMachine {
     std::optional<Capacity> capacity{};
     // When a maintenance window next opens or closes, or 0 if that is far in the future.
     std::int64_t window_changes_ms = 0;
-    // True if the host has just tried to write the key that shows it as waiting. Do not try again.
+    // True if the host has just tried to write its status note, so that it must not try again.
     bool follows_note = false;
     // The response that `capacity` was made from, in case the survey finds new aliases.
     TxnResult answer{};
@@ -141,7 +141,7 @@ class AcquireMachine {
     Needs needs{};
     std::vector<std::string> canaries_due{};
     std::string short_service{};  // The service for which keep_up refuses the host, if any.
-    // The group that blocks this host, set if the host is refused. See Needs::update().
+    // The group that blocks this host. Set only if the host is refused; see Needs::update().
     std::optional<std::string> short_group{};
 
     const RolloutRefusal* find(RolloutReason reason) const;
@@ -219,7 +219,7 @@ class AcquireMachine {
   // have lost permits too.
   bool had_outage_ = false;
   // After an outage, this host waits until this time, so that upgrading hosts can first write their
-  // lost permits back. The host of a leader waits in the same way for its followers.
+  // lost permits back. A leader's host also waits, to let its followers' hosts go first.
   Instant grace_until_ = Instant::min();
 
   Survey survey_{};
@@ -239,7 +239,7 @@ class AcquireMachine {
 
 // Implements Rollout::acquire(), or try_acquire() if `waits` is false. The optional `survey` reads
 // the health of the cluster and of the host's elections. It runs on this thread before each attempt
-// to take a permit, and may block. Without it, only keep_up looks at other rollouts.
+// to take a permit, and may block. Without `survey`, only keep_up looks at other rollouts.
 Result<RolloutAdmission> request_permit(
     Store& store, const std::string& name, const RolloutRequest& request, bool waits,
     RolloutWait wait, const std::function<Result<GroupSurvey>(bool is_poll)>& survey = {});

@@ -50,7 +50,7 @@ bool RolloutKeeper::is_held_elsewhere() const {
 }
 
 // Whether this host has received a newer permit than ours. Normally the permits' serial numbers
-// decide. A permit from release 0.2.0 has no serial number, so its grant time in ms stands in. The
+// decide. A permit from release 0.2.0 has no serial number, so its grant time in ms is used. The
 // two are comparable, because a serial number is at least the time in ms at which it was issued.
 bool RolloutKeeper::has_later_admission() const {
   const Holder& holder = permit_.holder;
@@ -70,10 +70,10 @@ bool RolloutKeeper::is_outdated() const {
 }
 
 // Whether to give up the permit because a newer version has started. A host whose upgrade has
-// failed gives it up at once. A host that has upgraded but is not healthy yet might only be slow,
-// and freeing its permit would let a second host go down. That host keeps the permit until its
-// deadline, or for an hour if there is no deadline. The exception is the last canary that the new
-// version is waiting for, which gives up the permit at once.
+// failed gives up the permit at once. An upgraded host that is not healthy yet might only be slow,
+// and freeing its permit would let a second host go down. So the unhealthy host keeps the permit
+// until its deadline, or for an hour if there is no deadline. Exception: the last canary that the
+// new version is waiting for gives up the permit at once.
 bool RolloutKeeper::should_yield(std::int64_t now_ms) const {
   constexpr std::int64_t kTimeWithoutDeadlineMs = 3'600'000;
   const Holder& own = *snapshot_.own();

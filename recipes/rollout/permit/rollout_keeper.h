@@ -20,8 +20,8 @@ namespace conclave::rollout {
 //
 // Invariants:
 // - The keeper takes a stored permit for its own only if the token is the same.
-// - It writes a permit back only if that permit is pinned to this machine, nobody has revoked it,
-//   and the host has had no later permit. So an old state file admits nobody.
+// - It writes a lost permit back only if the permit is pinned to this machine, nobody has revoked
+//   it, and the host has had no later permit. So an old state file admits nobody.
 class RolloutKeeper final : public semaphore::PermitKeeper {
  public:
   // `result` is the upgrade's outcome, and is used only if `goal` is to record it. Set
@@ -48,7 +48,7 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
 
   // Makes a host whose upgrade has failed give up its permit once a later version starts. Set
   // `is_checking` to do the same for a host that has upgraded but stays unhealthy; see
-  // should_yield() for how long such a host waits. Call this before start().
+  // should_yield() for how long an unhealthy host waits. Call this before start().
   void yield_to_later_version(bool is_checking) {
     yields_ = true;
     is_checking_ = is_checking;

@@ -29,7 +29,7 @@ std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool is_away) {
   return is_exempt ? "1x" : "0";
 }
 
-// "-" sorts below the digits, so no host of the main queue waits behind a lane.
+// "-" sorts below the digits, so a host in the main queue never waits for a host in a lane.
 std::string lane_rank(const std::string& rank, const std::string& cost) {
   return "-" + rank + "-" + hex(crc32c(cost)) + "-";
 }

@@ -16,12 +16,12 @@ namespace conclave::rollout {
 // Returns the host's priority as a prefix for its queue keys; higher prefixes go first. Set
 // `is_exempt` if the plan keeps a minimum of service instances up, but none of those instances is
 // up on this host. Set `is_away` if a rollout has left the host drained and no canary is due, or if
-// the canaries need it.
+// the canaries cannot start without the host.
 std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool is_away);
 inline constexpr const char* kLastRank = ".";  // Below queue_rank(), above lane_rank().
-// Returns the prefix for a host that keep_up has refused. Such a host moves to a *lane*, which it
-// shares only with hosts of the same `rank` and `cost`. So it blocks no host that could start, and
-// only the first host of each lane has to watch the services.
+// Returns the key prefix for a host that keep_up has refused. The host moves to a *lane*, a
+// separate queue for the hosts with the same `rank` and `cost`. So it blocks no host that could
+// start, and only the first host of each lane has to watch the services.
 std::string lane_rank(const std::string& rank, const std::string& cost);
 
 // A host's place in one queue. A host waits first in its zone's queue, and then in the main queue.
@@ -72,7 +72,7 @@ class Watches {
   bool wakes_host(const Keys& keys, machine::WatchId id, const std::vector<Event>& events) const;
 
   std::string known_plan{};  // A plan that is rewritten with this value does not wake the host.
-  std::vector<std::string> zone_permits{};  // Other permits' deletion does not wake the host.
+  std::vector<std::string> zone_permits{};  // Of all permits, only these wake the host.
 
  private:
   std::vector<std::string> watched_{};  // The key for each watch id.

@@ -190,7 +190,7 @@ Result<Window, std::string> window_of(const std::string& given, std::string_view
 }
 
 std::optional<absl::CivilDay> date_of(std::string_view text) {
-  // Abseil accepts other forms too, so check that the date is written as Abseil would write it.
+  // Abseil accepts other date formats too, so require exactly the format YYYY-MM-DD.
   const std::string given(text);
   absl::CivilDay date;
   const bool exists = given.size() == 10 && absl::ParseCivilTime(given, &date);
@@ -313,7 +313,7 @@ std::vector<std::string> Windows::warnings(const std::vector<std::string>& windo
   };
   const char* const in_utc = "names no time zone, so it is read in UTC";
   for (const auto& [text, window] : std::views::zip(windows, open)) {
-    // 9:00-5:00 would open the window for 20 hours.
+    // A user may mean 9:00-5:00 as office hours, but the window would be open for 20 hours.
     if (window.to_minute > kMinutesOfDay && window.from_minute < 13 * 60)
       add("window", text, "closes on the next day, because its times are read on a 24-hour clock");
     const std::string lower = lower_cased(text);

@@ -17,7 +17,7 @@ namespace {
 // By default, etcd allows at most 128 compares in a transaction.
 constexpr std::size_t kInstanceComparesMax = 112;
 
-// Returns the canonical form of `drain_host`, or "" if that is not a valid host.
+// Returns the canonical form of `drain_host`, or "" if it is not a valid host.
 std::string host_named(const std::string& drain_host) {
   return registry::checked_host(drain_host).value_or("");
 }
@@ -52,7 +52,7 @@ std::optional<std::size_t> Aliases::find(const Location& instance) const {
 
 std::string Aliases::host_of(const Location& instance) const {
   if (const auto index = find(instance)) return machines_[*index].hosts.front();
-  // The instance is on another machine that has the same address as a known one.
+  // The instance is on an unknown machine that has the same address as a known machine.
   if (indices_.contains(instance.host)) return instance.host + " " + instance.origin.fingerprint;
   return instance.host;
 }
@@ -202,7 +202,7 @@ std::map<std::string, std::vector<std::string>> Capacity::instances_on(
 }
 
 // Compares each instance separately. One range compare over the service would miss a deleted
-// instance. It would also fail whenever any instance changes, which is constant in a large fleet.
+// instance. It would also fail at every change, and a large fleet changes all the time.
 void Capacity::guard(const std::string& drain_host, std::vector<Compare>& compares) const {
   const std::string own = host_named(drain_host);
   for (const auto& [term, machines, all_up, staying, leaving, stuck] : services_) {

@@ -16,11 +16,11 @@ namespace conclave::rollout {
 class Aliases {
  public:
   void add(LocatedHost machine);
-  // Whether `host` is an address or a name of a machine that has named more than one.
+  // Whether `host` is an address or a name of a machine that has several addresses or names.
   bool has(const std::string& host) const { return with_aliases_.contains(host); }
   // Returns the instance's host, or the host part of its address if no added host matches.
   std::string host_of(const Location& instance) const;
-  // Returns the position of the instance's machine among those that were added with a host.
+  // Returns the index of the instance's machine, counting only machines added with a host.
   std::optional<std::size_t> find(const Location& instance) const;
 
  private:
@@ -33,14 +33,14 @@ class Aliases {
 
 // Decides whether each service keeps its required minimum of instances up if a machine upgrades.
 // Does no I/O. An instance is up if its status is `up` and its weight is above 0. An operator or a
-// rollout can override what the instance reports, and the overriding value is the one that counts.
+// rollout can override what the instance reports, and the override then counts.
 class Capacity {
  public:
   static void request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn);
 
-  // `response` is the result of request(). Hosts with a permit (`holders`) count as down. So do
-  // hosts with another rollout's permit (`others`), except when the requesting host has such a
-  // permit too. Otherwise two hosts that are already down could wait for each other for ever.
+  // `response` is the result of request(). Hosts with a permit (`holders`) count as down. Hosts
+  // with another rollout's permit (`others`) count as down too, unless the requesting host also
+  // holds another rollout's permit. Otherwise two hosts that are down could wait for each other.
   Capacity(const std::vector<RolloutPlan::KeepUp>& terms, const std::vector<Holder>& holders,
            const TxnResult& response, Aliases aliases = {}, const std::vector<Holder>& others = {});
 
@@ -83,8 +83,8 @@ class Capacity {
     std::map<std::string, Machine> machines{};  // Only machines with an instance that is up.
     std::int64_t up = 0;
     std::int64_t staying = 0;  // The number of instances that are up on machines without a permit.
-    std::int64_t leaving = 0;  // How many of those are on machines with another rollout's permit.
-    std::string stuck{};       // Advice, if such a permit is overdue or has failed.
+    std::int64_t leaving = 0;  // The part of `staying` on machines with another rollout's permit.
+    std::string stuck{};       // Advice, if another rollout's permit is overdue or has failed.
   };
 
   void take(const std::vector<KeyValue>& kvs, const Aliases& aliases,
@@ -100,7 +100,7 @@ class Capacity {
 
 // Limits how often a waiting host reads the services that must keep a minimum of instances up. The
 // first host in the queue reads the services every time. Every other host reads them once, and then
-// watches its own instances, because they decide whether the minimum blocks it.
+// watches its own instances, because those instances decide whether the minimum blocks it.
 class CapacityReader {
  public:
   void request(Txn& txn) { Capacity::request(requested_ = wanted_, txn); }
@@ -118,7 +118,7 @@ class CapacityReader {
 
   // The key prefixes of the instances that were up on this host at revision().
   const std::set<std::string>& own_instances() const { return own_instances_; }
-  // Encodes this host's instance count per service. keep_up treats hosts of equal cost alike.
+  // Encodes this host's instance count per service. keep_up treats equal counts alike.
   const std::string& cost() const { return cost_; }
   std::int64_t revision() const { return revision_; }
 

@@ -46,8 +46,8 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
   const std::string refuses = group.text() + " cannot spare this host ";
   const std::string resume =
       "; end that with " + advised_command("elect", {group.election}, {{"--resume"}});
-  // In a paused election, no server recovers lost data, so a restart could destroy the last copy.
-  // That also applies to a member that counts as down, whose service may still be running.
+  // While an election is paused, no server recovers lost data, so a restart could destroy the last
+  // copy. This includes a member that counts as down, because its service may still be running.
   if (group.is_paused && std::ranges::any_of(group.members, keeps_lost_data_here)) {
     return RolloutRefusal{RolloutReason::group_busy,
                           refuses + "while another server lacks its data in a pause" + resume};
@@ -65,7 +65,7 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
   if (group.is_paused && group.has_positions && group.can_hand_over()) {
     return RolloutRefusal{RolloutReason::group_busy, refuses + "during its pause" + resume};
   }
-  // Waiting for the members' health cannot help a group that is too small anyway.
+  // If the group is too small even with all members healthy, do not wait for their health.
   if (group.cannot_spare_host()) return busy;
 
   std::int64_t staying = 0;
@@ -95,7 +95,7 @@ std::optional<RolloutRefusal> health_obstacle(const ServiceGroup& service) {
                     service.idle_ids.size() > 1 ? " or another instance" : ""))};
 }
 
-// A host's upgrade script can postpone the upgrade. If the host leads an election, each such
+// A host's upgrade script can postpone the upgrade. If the host leads an election, each postponed
 // attempt costs a failover, because the leader steps down before the script runs. So this returns a
 // reason to wait for an hour after a postponement, and otherwise nullopt. The wait ends early if an
 // operator starts or resumes the rollout, or if another host finishes.

@@ -62,7 +62,7 @@ struct GroupSurvey {
   std::vector<Holder> other_permits{};
   std::vector<Compare> guards{};  // These compares fail once another rollout admits a host.
   // A busy rollout would make `guards` fail repeatedly. So a host that no group depends on uses
-  // these compares instead, which fail only if another rollout may have admitted the same host.
+  // `host_guards`, which fail only if another rollout may have admitted the same host.
   std::vector<Compare> host_guards{};
   bool needs_all_guards = true;
   std::vector<OtherRun> own_runs{};
@@ -87,11 +87,12 @@ struct GroupSurvey {
   std::vector<Drain> own_drains{};
 
   bool reboots() const { return !reboot_mode.empty() && reboot_mode != kNeverReboots; }
-  // Returns the drains that rollouts have left on this host. A host with such a drain is called
-  // *away*. Every plan treats it as if it held a permit, and upgrading it costs no capacity.
+  // Returns the drains that rollouts have left on this host. A host that was left drained is called
+  // *away*. Every plan treats an away host like a permit holder, and its upgrade costs no capacity.
   std::vector<Drain> left_drains() const;
-  // Returns the ids of the groups that upgrading this host may repair: services whose checks fail
-  // here and, if the host was left drained, groups in which it is drained or unhealthy.
+  // Returns the ids of the groups that this host's upgrade may repair. These are the services whose
+  // checks fail here. A host that was left drained adds the groups where it is drained or
+  // unhealthy.
   std::set<std::string> missing_from() const;
 
   // Returns one line for each group that this host belongs to. The lines are stored in its permit.

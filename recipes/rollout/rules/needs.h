@@ -11,8 +11,8 @@
 // Decides whether a drained or unhealthy host may upgrade before the canaries. Does no I/O.
 //
 // A canary may be blocked because one of its groups lacks another host. The canary then stores that
-// group's id, and a host that is missing from the group may go first. If that host is blocked by
-// another group in turn, it stores that group's id in the same way.
+// group's id, and a host that is missing from the group may go first. If a second group blocks the
+// missing host, the missing host stores the second group's id too.
 namespace conclave::rollout {
 
 // The keys below Keys::needs, as of one snapshot.
@@ -21,7 +21,7 @@ class Needs {
   static void request(const Keys& keys, Txn& txn);
   static Needs read(const Keys& keys, const Snapshot& snapshot, const TxnResult& response);
 
-  // Whether every pending canary was refused, and no running upgrade could unblock one.
+  // Whether every pending canary was refused, and no running upgrade could unblock a canary.
   bool are_canaries_stuck() const { return are_canaries_stuck_; }
   // Whether the canaries are stuck, and a refusal is newer than the last command or result.
   bool call_for_anybody() const;
@@ -35,7 +35,7 @@ class Needs {
   struct Need {
     std::string group{};
     std::int64_t round = 0;
-    // The revision of the last command or result. A later one makes this entry stale.
+    // The revision of the last command or result. A later command or result makes this entry stale.
     std::int64_t after = 0;
 
     void describe(session::FieldCodec& codec);

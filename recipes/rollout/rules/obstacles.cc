@@ -57,8 +57,8 @@ std::optional<RolloutRefusal> wave_obstacle(const Snapshot& snapshot, const Roll
                                             const Windows& windows, std::int64_t now_ms) {
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
   const Tally& tally = snapshot.tally;
-  // A full wave does not block a host that it already counts. The first wave counts a past attempt
-  // only if it succeeded. Later waves count a host once it has started, whatever the result.
+  // A full wave blocks only the hosts that are not yet part of it. A host is part of the first wave
+  // only if it has succeeded. A host is part of a later wave once it has started.
   const bool has_place =
       tally.past_first ? snapshot.record.begun : snapshot.record.state == RolloutHost::State::done;
   if (has_place || !is_wave_full(sizes, tally)) return std::nullopt;
@@ -184,7 +184,7 @@ std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& w
     for (const std::string& canary : canaries) text.append(" ").append(canary);
     found.push_back({Reason::canaries_first, std::move(text)});
   }
-  // The first wave has a place for each host that goes first.
+  // A host that goes first, such as a canary, may start even if the first wave is full.
   auto wave = wave_obstacle(snapshot, plan.terms, windows, now_ms);
   if (wave && (!goes_first || snapshot.tally.past_first)) found.push_back(*std::move(wave));
   add_limits(snapshot, plan.terms, zone, found);
@@ -200,7 +200,7 @@ bool needs_all_permits(const Snapshot& snapshot, std::int64_t now_ms, bool waits
   };
   const bool minds_zones =
       plan.zone_limit && (waits || snapshot.permits() < plan.limit.of(plan.fleet));
-  // If the plan has had a deadline since the oldest permit, a timer may have ended without a trace.
+  // The plan changed after the oldest permit, which may have a deadline whose timer has expired.
   const bool may_hide_timer =
       plan.deadline.count() == 0 && snapshot.oldest_permit_revision < snapshot.plan_revision;
   return may_hide_timer || minds_zones || !plan.keep_up.empty() ||

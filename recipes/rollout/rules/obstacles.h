@@ -28,8 +28,8 @@ std::vector<RolloutRefusal> stops(const Snapshot& snapshot);
 std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& windows,
                                       const std::string& zone, std::int64_t now_ms,
                                       bool is_needed = false);
-// Whether a brief snapshot omits permits that the rules need. A count is enough if the plan only
-// limits their number, the oldest permit is of this plan, and all deadline timers still run.
+// Whether a brief snapshot omits permits that the rules need. Counting the permits is enough if the
+// plan only limits their number, the oldest belongs to this plan, and no deadline has passed.
 bool needs_all_permits(const Snapshot& snapshot, std::int64_t now_ms, bool waits);
 
 // Returns the wait between waves. If the plan requires a second health check, the wait is at least

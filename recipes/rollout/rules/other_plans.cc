@@ -27,7 +27,7 @@ bool must_wait_for(const OtherRun& run, const Snapshot& snapshot, bool reboots,
                    std::int64_t now_ms) {
   const Holder& permit = run.permit;
   if (!reboots && !permit.may_reboot()) return false;
-  // A routine reboot repairs nothing, so it waits, unless the upgrade itself awaits that reboot.
+  // A routine reboot cannot repair an upgrade, so it waits, unless the upgrade needs a reboot.
   if (reboots && permit.is_upgrade() && snapshot.plan.value().terms.is_standing()) {
     return permit.reboot_mode == kRebootsIfNeeded || run.phase.kind != kRebootingActivity;
   }
@@ -42,14 +42,14 @@ bool must_wait_for(const OtherRun& run, const Snapshot& snapshot, bool reboots,
 std::string damage_of(const Snapshot& snapshot, const GroupSurvey& survey) {
   if (!survey.reboots()) return "";
   const bool is_standing = snapshot.plan.value().terms.is_standing();
-  // Release 0.11 leaves no other trace of a failure than its drains.
+  // Under release 0.11, a failed upgrade can be detected only by the drains that it left.
   for (const Drain& drain : survey.left_drains()) {
     if (is_standing && std::ranges::contains(survey.other_plans, drain.rollout) &&
         !std::ranges::contains(survey.aborted_plans, drain.rollout))
       return "it is left drained by the rollout " + drain.rollout;
   }
   for (const Holder& failed : survey.failed_upgrades) {
-    // Any command raises the plan's revision, so also check by timestamps that the plan is newer.
+    // Any command raises the plan's revision, so also compare timestamps to see if it is newer.
     const bool is_later = snapshot.round() > std::max(failed.round, failed.since_ms);
     const bool may_repair = !is_standing && snapshot.plan_revision > failed.mod_revision &&
                             (is_later || snapshot.record.begun);

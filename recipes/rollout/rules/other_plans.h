@@ -10,8 +10,8 @@
 // Keeps one rollout from rebooting a host while another rollout works on it. Does no I/O.
 //
 // A host that waits for another plan has no permit of its own plan, so two plans cannot wait for
-// each other. The exception is a run that another run's command has started. The caller leaves the
-// outer run out of GroupSurvey::own_runs.
+// each other. The exception is a nested run, which an outer run's command has started. The caller
+// leaves the outer run out of GroupSurvey::own_runs.
 namespace conclave::rollout {
 
 // Adds another rollout to the survey for `request`. `kvs` are its keys below Keys::shared.
@@ -27,7 +27,7 @@ std::optional<RolloutRefusal> host_obstacle(const Snapshot& snapshot, const Grou
                                             std::int64_t now_ms);
 
 // Whether another rollout is rebooting this host, at any stage from drain to health check. A
-// recheck needs no permit, but must wait for that reboot, which would make it fail.
+// recheck needs no permit, but must wait, because it would fail during the reboot.
 bool is_rebooting(const GroupSurvey& survey, std::int64_t now_ms);
 
 }  // namespace conclave::rollout

@@ -96,7 +96,7 @@ std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const
     }
   }
   for (const auto& [name, drain] : drained_here) {
-    // If the host is serving, a drain on a vanished instance may be stale, so ignore that drain.
+    // If the host serves any service, a drain on a vanished instance may be stale, so ignore it.
     const bool counts =
         served_here.empty() || (registered_here.contains(name) && !served_here.contains(name));
     if (own_drains != nullptr && counts) own_drains->push_back(drain);

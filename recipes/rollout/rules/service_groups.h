@@ -27,11 +27,11 @@ struct ServiceGroup {
   std::vector<Drain> drains{};
 
   // True if at least 50 other machines serve. The service can then surely spare this machine, so
-  // the caller may stop reading its instances. That keeps an admission cheap in a large fleet.
+  // the caller may stop reading its instances. This keeps admissions cheap in a large fleet.
   bool is_ample() const;
 };
 
-// Names a service as Group::id() names the other groups.
+// Returns a service's id as a group. Group::id() returns the ids of the other groups.
 inline std::string group_id(const std::string& service) {
   return "service " + service;
 }

@@ -16,7 +16,7 @@ inline constexpr const char* kNeededByCanaries = "any drained host that a refuse
 inline constexpr const char* kRestoredActivity = "restored";
 
 // A rollout's timers are keys that expire with a lease. etcd restarts all lease TTLs when its Raft
-// leader changes, so a reader remembers the timers it has seen, and also times them itself.
+// leader changes, so a reader also measures each timer that it has seen on its own clock.
 struct SeenTimers {
   std::mutex mutex;
   machine::TimerWatch watch;

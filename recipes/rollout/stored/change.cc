@@ -24,7 +24,7 @@ std::vector<const Holder*> uncounted_late(const Snapshot& snapshot, std::int64_t
     if (holder.is_late(now_ms) && !holder.is_counted()) late.push_back(&holder);
   }
   if (!are_rechecks_late(snapshot, now_ms)) return late;
-  // Count only the first few late health checks, because most snapshots contain no more than that.
+  // Count only the first few late health checks, because most snapshots omit the rest.
   std::int64_t read = 0;
   for (const Holder& owed : snapshot.owed_rechecks) {
     if (read++ <= kRechecksNamed && !owed.overdue) late.push_back(&owed);
@@ -66,7 +66,7 @@ void Change::write(const Holder& holder) {
 
 void Change::write(const std::string& id, const Record& record) {
   put(Keys::of(keys_.records, id), record.encode(round_));
-  // If a canary has to run again, for example after a skip, the other hosts wait for it again.
+  // If a canary has to run again, as after a skip, the other hosts must wait for it again.
   if (record.state < HostState::skipped) std::erase(tally_.canaries_passed, id);
   if (id == snapshot_.id && snapshot_.rechecks.contains(id)) owes_recheck_ = false;
 }
@@ -113,7 +113,7 @@ void Change::pass_canary(const std::string& id) {
 }
 
 // Every new permit rewrites the count of started hosts, even if it is unchanged. So when two hosts
-// race for a permit, the second one fails its compare on that key.
+// race for a permit, the slower host's transaction fails its compare.
 void Change::count_begun(Holder& holder) {
   rewrites_tally_ = true;
   if (holder.serial > snapshot_.latest_serial) {
@@ -122,8 +122,8 @@ void Change::count_begun(Holder& holder) {
   if (!is_current(holder)) return;
   holder.fresh = !snapshot_.record.begun;
   if (holder.fresh) ++tally_.begun;
-  // A backup from before a retry shows the host as done, and counts it in the first wave. Do not
-  // count it twice. admit() has already subtracted it.
+  // A backup from before a retry shows the host as done, and counts it in the first wave. Subtract
+  // the host, so that it is not counted twice. For a new permit, admit() has already done so.
   const bool is_counted = !admits_ && snapshot_.record.state == HostState::done;
   if (is_counted && !tally_.past_first && tally_.first > 0) --tally_.first;
   if (holder.first_wave && !tally_.past_first) ++tally_.first;
@@ -183,8 +183,8 @@ void Change::apply_budget(std::int64_t budget, const std::string& latest) {
                    (failures_.count == 1 ? " failure" : " failures") + latest;
 }
 
-// An attempt that misses its deadline and then fails is one failure. But if an operator has
-// forgiven the delay in between, the failure is new.
+// A host that misses its deadline and then fails counts as one failure. But if an operator has
+// forgiven the missed deadline in between, the failure is counted again.
 void Change::count_failure(const Holder& holder, const std::string& why) {
   const bool was_forgiven = std::erase(failures_.forgiven, holder.id) > 0;
   if (!holder.failure.empty() || (holder.overdue && !was_forgiven)) return;
@@ -213,7 +213,7 @@ void Change::forgive() {
 void Change::record(const Holder& holder, HostState state, const std::string& reason) {
   if (state == HostState::done || state == HostState::skipped) pass_canary(holder.id);
   // A plan without a version lets a host upgrade any number of times, so only failures are stored.
-  // For any other result, just delete the host's key. That works even if the store is out of space.
+  // For any other result, just delete the host's key. A delete works even if the store is full.
   if (holder.version.empty() && (state == HostState::done || state == HostState::due)) {
     return erase(Keys::of(keys_.records, holder.id));
   }
@@ -234,13 +234,13 @@ void Change::record(const Holder& holder, HostState state, const std::string& re
   const RolloutPlan& plan = snapshot_.plan.value().terms;
   if (state == HostState::due) {
     // This host returns its permit without having upgraded. The wave's second health checks cannot
-    // begin while any of its hosts holds a permit, so restart the deadline for those checks.
+    // begin while a host of the wave holds a permit, so restart the checks' deadline.
     start_recheck_deadline(plan);
     return;
   }
   start_soak(plan);
-  // Require a second health check only if the request named its machine. A request without one can
-  // come from a proxy such as `conclave fleetlock`, which cannot check the host's health.
+  // Require a second health check only if the request named its machine. Other requests may come
+  // from a proxy such as `conclave fleetlock`, which cannot check the host's health.
   if (state == HostState::done && !holder.machine.empty() && wave_needs_rechecks(plan, tally_)) {
     owes_recheck_ = true;
   }
@@ -349,8 +349,8 @@ void Change::end_recheck(const std::string& failure) {
   CONCLAVE_CHECK(owed != snapshot_.owed_rechecks.end(), snapshot_.id);
   txn_.compares.push_back(modified_at(Keys::of(keys_.rechecks, snapshot_.id), owed->mod_revision));
   if (failure.empty()) {
-    // Fail if another host has finished meanwhile. That restarts the wait between waves, and this
-    // health check counts only if it ran after that wait.
+    // Fail if another host has finished meanwhile. Its result restarts the wait between waves, and
+    // this health check counts only if it ran after the wait.
     txn_.compares.push_back(modified_at(keys_.ended, snapshot_.ended_revision));
     owes_recheck_ = false;
     // A health check that passes after its deadline still counts as a failure, because the
@@ -387,7 +387,7 @@ void Change::reinstate(const SavedPermit& permit, bool may_write_plan) {
   }
   Holder holder = permit.holder;
   holder.mod_revision = 0;
-  // The store has lost the count of the missed deadline together with the permit.
+  // The store has lost the failure count along with the permit, so a failure must count again.
   if (holder.overdue && is_current(holder)) failures_.forgiven.push_back(holder.id);
   if (!holder.timer.empty()) start_deadline(holder, std::chrono::milliseconds(holder.timer_ms));
   count_begun(holder);

@@ -26,9 +26,9 @@ class Change {
   void cancel_admissions() { rewrites_tally_ = true; }
   void finish(const Holder& holder, const RolloutResult& result);
   // Counts an overdue host as a failure, and frees its permit if the plan has release_overdue. A
-  // late second health check also counts as a failure, but the host can still report it.
+  // late second health check also counts as a failure, but the host can still report the result.
   void settle_overdue(const Holder& holder);
-  // Deletes the permit, but keeps its key below Keys::receipts. From that leftover key, the host
+  // Deletes the permit, but keeps its key below Keys::receipts. From the leftover receipt, the host
   // learns that the permit was revoked and not lost.
   void free_permit(const Holder& holder, RolloutHost::State state, const std::string& reason);
   void free_skipped_permit(const Holder& holder) {
@@ -74,7 +74,7 @@ class Change {
   bool is_current(const Holder& holder) const;
   bool is_canary(const std::string& id) const;
   void count_failure(const Holder& holder, const std::string& why);
-  // Returns the permit under which a host's second health check counts as a failure.
+  // Returns a stand-in permit, with which a host's second health check is counted as a failure.
   Holder as_permit(const Holder& owed_recheck) const;
   void note_damage(Holder holder, RolloutHost::State state);
   void count_begun(Holder& holder);

@@ -66,7 +66,7 @@ bool Drain::is_abandoned(const KeyValue& plan) const {
 bool Drain::is_same_work(const Drain& later) const {
   if (have_common_digest(script, later.script) || have_common_digest(check, later.check))
     return true;
-  // With no check to compare, only names such as release-41 and release-42 connect the two plans.
+  // Without a check to compare, match names that differ only in numbers: release-41, release-42.
   return check.empty() && without_numbers(rollout) == without_numbers(later.rollout);
 }
 

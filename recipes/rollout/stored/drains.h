@@ -24,8 +24,8 @@ struct Drain {
   std::string host{};  // The drained machine, as registry::canonical_host() spells it.
   std::string rollout{};
   std::string id{};  // The id under which the machine takes part in the rollout.
-  // True if the upgrade need not wait for this service instance to come back. That is the case if
-  // the instance registered after the machine was taken out of service, or was not up at that time.
+  // True if the upgrade need not wait for this service instance to come back. It is set if the
+  // instance registered after the machine was taken out of service, or was not up at that time.
   bool is_late = false;
   // See LocatedHost::fingerprint. It is empty under --drain-host alone, and in release 0.5.
   std::string fingerprint{};
@@ -47,17 +47,17 @@ struct Drain {
   // Whether both the instance and the plan are gone, so that nothing is left to wait for. `plan` is
   // the result of reading plan_key(). A plan created after the drain merely reuses the name.
   bool is_abandoned(const KeyValue& plan) const;
-  // Whether the run `later` does the same work, so that its success repairs this run's failure.
+  // Whether the run `later` does the same work as this run, and so can repair this run's failure.
   bool is_same_work(const Drain& later) const;
 };
 
-// Identifies a command without storing it. One digest leaves out the version, since a pipeline may
-// write that into the command. Returns nothing for an empty command, or without a version.
+// Returns hashes that identify a command. One hash omits the version, because a pipeline may write
+// the version into the command. Returns nothing if the command or the version is empty.
 std::vector<std::string> digests_of(const std::string& command, const std::string& version);
 
 // Whether version `round` of `plan` supersedes `other_plan`, as when each release has its own plan.
-// `plan` must be newer. Unless `other_plan` is aborted, it must also do the same work, have a
-// version, and have received no command since `plan` was created.
+// `plan` must be newer. Unless `other_plan` is aborted, `plan` must also do the same work, and
+// `other_plan` must have a version and no command since `plan` was created.
 bool has_replaced(const KeyValue& plan, std::int64_t round, const KeyValue& other_plan,
                   bool is_same_work);
 

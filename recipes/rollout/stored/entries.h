@@ -42,7 +42,7 @@ struct Keys {
   // A host writes this key to pause the rollout when it detects a restore from a backup.
   std::string restored = shared + "restored";
   std::string holders = shared + "h/";  // One permit for each host id.
-  // The permit of each upgrade that has failed, until its host succeeds. A new version keeps it.
+  // Copies of the permits of failed upgrades. Each stays until its host succeeds, in any version.
   std::string unrepaired = shared + "u/";
   std::string timers = shared + "t/";  // Leased keys that act as timers by expiring.
   std::string deadline_timers = timers + "h/";
@@ -50,12 +50,12 @@ struct Keys {
   // Hosts must report their second health check before this timer expires.
   std::string recheck_timer = timers + "recheck";
   // Each permit that is tied to a machine has a second key here (its receipt), which only the
-  // holder deletes. If the permit is gone but this key remains, the permit was revoked.
+  // holder deletes. If the permit is gone but its receipt remains, the permit was revoked.
   std::string receipts = root + "e/";
   std::string records = root + "r/";  // The result of each host.
   // One key for each host that has upgraded but still has to pass its second health check.
   std::string rechecks = root + "k/";
-  // Each host's latest pinned permit, for its serial number and its names. A new version keeps it.
+  // A copy of each host's latest pinned permit, with its serial and names. It outlasts the version.
   std::string serials = root + "m/";
   // Keys that let Rollout::status() show hosts that have requested a permit but are in no queue.
   std::string notes = root + "n/";
@@ -102,8 +102,8 @@ struct StoredPlan {
   // The time of the last `resume` command, raised if needed to exceed any earlier start or resume.
   std::int64_t resumed_ms = 0;
 
-  // Returns when an operator last started or resumed the rollout. Each such command raises the
-  // value, and restoring a backup can only lower it, so a higher value proves a newer command.
+  // Returns when an operator last started or resumed the rollout. Each `start` or `resume` raises
+  // the value, and restoring a backup can only lower it, so a higher value proves a newer command.
   std::int64_t approval() const { return std::max(round, resumed_ms); }
 
   void describe(session::FieldCodec& codec);
@@ -128,7 +128,7 @@ std::optional<std::string> listed_zone(std::string_view parts, std::string_view 
 std::vector<RolloutPlan::Host> listed_hosts(std::string_view parts);
 
 // Counts the hosts that have started to upgrade to the current version. Every change to this value
-// makes concurrent attempts to take a permit fail. So a success changes it only for a canary.
+// makes concurrent attempts to take a permit fail. So only a canary's success changes the tally.
 struct Tally {
   std::int64_t begun = 0;
   std::int64_t first = 0;   // How many hosts of the first wave are upgrading or done.
@@ -144,8 +144,8 @@ struct Tally {
 struct Failures {
   std::int64_t count = 0;
   std::string stop{};  // Why failures have stopped the rollout. Empty if they have not.
-  // The hosts that were overdue at the latest `forgive`. If one of them then fails, that counts
-  // again. Release 0.5 drops this list, and never counts such a failure.
+  // The hosts that were overdue at the latest `forgive`. If one of these hosts then fails, the
+  // failure is counted. Release 0.5 drops this list, and so never counts the failure.
   std::vector<std::string> forgiven{};
 
   void describe(session::FieldCodec& codec);
@@ -200,11 +200,11 @@ struct Holder {
   bool stopping = false;      // The host has seen the skip, and frees the permit after its script.
   std::string output{};       // The end of the upgrade's output, if `failure` is set.
 
-  // A skip changes the token. So the host finds its permit revoked, while the permit still counts.
+  // A skip appends this to the token. The host sees its permit as revoked, but the limit counts it.
   static constexpr std::string_view kSkippedSuffix = "-skipped";
   bool is_skipped() const { return token.ends_with(kSkippedSuffix); }
   bool is_counted() const { return overdue || !failure.empty(); }
-  // FleetLock and releases up to 0.7 do not say if they reboot. Their standing plans mostly do.
+  // FleetLock and releases up to 0.7 store no reboot mode. Assume that their standing plans reboot.
   bool may_reboot() const {
     return reboot_mode.empty() ? version.empty() : reboot_mode != kNeverReboots;
   }
@@ -306,8 +306,8 @@ struct Snapshot {
   bool soak_timer_running = false;
   // True if the host has a key that makes the status show it while it is in no queue.
   bool noted = false;
-  // The ids of the first few hosts that still have to pass their second health check. The host `id`
-  // is included whenever it still has to pass that check, even if it is not among the first.
+  // The ids of the first few hosts that still have to pass their second health check. If host `id`
+  // still has to pass the check, it is always included.
   std::set<std::string> rechecks{};
   // Hosts that have upgraded but still have to pass their second health check. They are represented
   // like permits, so that the same code handles the missed deadlines of both.
@@ -329,9 +329,9 @@ struct Snapshot {
   // conditional on this value.
   std::int64_t order_revision() const { return std::max(plan_revision, failures_revision); }
 
-  // Returns the reads for a snapshot. The caller may append more reads. With a permit's `token`, it
-  // reads only what is needed to check that one permit, and omits other hosts' permits.
-  // If `is_brief`, it reads the oldest permit and the host's own, and only counts the others.
+  // Returns the reads for a snapshot. The caller may append more reads. With a `token`, the request
+  // reads only the keys needed to check the token's permit. If `is_brief` is set, the request reads
+  // the oldest permit and the host's own, and only counts the others.
   static Txn request(const Keys& keys, const std::string& id, const std::string& token = "",
                      bool is_brief = false);
   // Builds a snapshot from the response to request(). `timers` remembers the timers that this
@@ -345,7 +345,7 @@ class RestoreDetector {
  public:
   // Whether `snapshot` is older than the last snapshot that was passed to lost_approval().
   bool has_gone_back(const Snapshot& snapshot) const;
-  // If the store was restored from a backup and the rollout is not yet paused for that, returns the
+  // If the store was restored from a backup and the rollout has no restore pause yet, returns the
   // time of the last `start` or `resume` command seen before the restore.
   std::optional<std::int64_t> lost_approval(const Snapshot& snapshot);
 

@@ -49,8 +49,8 @@ class HostReporter {
 
   // Keeps the stored `since_ms` if the report's kind, token and boot are unchanged.
   void report(HostReport report) const;
-  // Blocks until `stop`, and keeps the report on a lease meanwhile. Readers then know that the host
-  // is still waiting for this reason. If the process dies, the report is gone after `ttl`.
+  // Blocks until `stop`, and keeps the report attached to a lease meanwhile. So readers know that
+  // the host is still waiting. If the process dies, the report expires after `ttl`.
   void keep_reporting(const HostReport& report, std::chrono::seconds ttl,
                       const std::stop_token& stop) const;
   void withdraw() const;
@@ -58,7 +58,7 @@ class HostReporter {
   void withdraw_before_boot(const std::string& boot_id) const;
   // Reports a postponed upgrade. The first postponement's time is kept until a success or boot.
   void report_postponed(std::string why) const;
-  // Stores the time of a successful upgrade. A plan without a version has no other trace of it.
+  // Stores the time of a successful upgrade. A plan without a version stores no other result.
   void report_success() const;
   // Stores a CheckIn. Unlike the reports, this waits for `timeout`.
   // Errors: not_found if the rollout does not exist; those of a transaction.

@@ -21,9 +21,11 @@ namespace {
 
 using std::chrono::seconds;
 
-// A break moves the key to a new lease twice: the holder may renew just before the first move.
+// A forced removal (break) moves the key to a new lease twice: the holder may renew before the
+// first move.
 constexpr std::uint32_t kMoves = 2;
-// The move count of a leader that will not notice the break. Its key moves once, for a whole TTL.
+// The move count for a leader that does not watch for a forced removal (a break). The leader's key
+// moves only once, to a lease with a whole TTL.
 constexpr std::uint32_t kMoveForWholeTtl = 3;
 // No session has a longer TTL, so a longer lease means that the election is paused.
 constexpr Duration kSessionMax = std::chrono::hours(24 * 365 * 5);
@@ -36,7 +38,7 @@ std::uint32_t tag_of(std::string_view key) {
   return static_cast<std::uint32_t>(fnv1a(last_part(key)));
 }
 
-// How often a break has moved a leader's key.
+// Returns how often a forced removal (a break) has moved the leader's key to a new lease.
 std::uint32_t moves_of_leader(std::string_view key, LeaseId lease) {
   const std::uint32_t moves = static_cast<std::uint32_t>(lease) - tag_of(key);
   return lease != 0 && moves <= kMoveForWholeTtl ? moves : 0;
@@ -50,7 +52,8 @@ bool is_leader(const Contender& holder) {
   return !holder.key.starts_with(roots::kSemaphores) && !is_lock_contender(holder);
 }
 
-// Whether the leader watches for a break. After a pause, its key may be on another session's lease.
+// Whether the leader watches for its forced removal (a break). After the election was paused, the
+// leader's key may be on another session's lease.
 bool looks_out_for_break(const Contender& leader) {
   const std::string_view key = leader.key;
   const auto nonce = leading_integer<std::uint64_t>(key.substr(key.rfind('-') + 1), 16);

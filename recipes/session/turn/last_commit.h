@@ -27,7 +27,7 @@ class LastCommit {
     int open_parts = 2;
   };
 
-  // If `resign` is set, the transaction deletes nothing, and `resign` has to end the hold after it.
+  // If `resign` is set, the transaction deletes no keys, and `resign` must end the hold afterwards.
   void allow(std::function<void()> resign) {
     is_allowed_ = true;
     resign_ = std::move(resign);

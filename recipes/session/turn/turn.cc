@@ -152,7 +152,7 @@ Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionSource
   if (options.deadline || !source->executor().runs_here()) return acquire(options);
   const std::vector<Guard> own = thread_holds_of(config.names());
   if (own.empty()) return acquire(options);
-  // The name alone proves nothing: readers share it, and another store or namespace may have it.
+  // Comparing names is not enough: readers share a name, and other stores or namespaces may use it.
   const auto refusal_of = [&own](const WaitStatus& status) -> std::optional<Error> {
     const auto is_ahead = [&status](const Guard& held) {
       return status.holder && status.holder->key == held.key() &&

@@ -241,7 +241,8 @@ void TurnMachine::check_own_keys(Moment moment, Reads own_keys, std::int64_t rev
   }
 }
 
-// A broken hold is lost, but its key keeps the next waiter out until release() or its expiry.
+// If an operator breaks the lock, the lock is lost. Our key still blocks the next waiter until
+// release() is called or the key expires.
 void TurnMachine::check_for_break(const OwnKey& own, const KeyValue& kv) {
   if (config_.is_lock() ? !is_broken(kv.value) : !is_broken_leader(kv)) return;
   const std::string what = config_.is_lock() ? "the lock " : "the leadership of ";

@@ -114,7 +114,7 @@ class Bridge {
   std::optional<std::chrono::milliseconds> outage_;  // for how long the store has not answered
 };
 
-// Deletes the agent's cache file if it is unreadable, as a Directory overwrites no foreign file.
+// Deletes the agent's cache file if it is unreadable, because a Directory would not overwrite it.
 void discard_damaged_copy(const ServeOptions& options, std::string_view key_namespace) {
   if (!options.agent || options.directory.copy != options.agent->directory / "registry") return;
   const std::filesystem::path path = registry::copy_path(options.directory.copy, key_namespace);

@@ -83,8 +83,9 @@ std::uint64_t Catalog::index_of(const Query& query) const {
 }
 
 bool Catalog::is_current(const Query& query) const {
-  // An index above ours comes from another store, so respond at once. But allow the next odd index,
-  // which a restarted bridge uses, or a client that alternates between bridges would spin.
+  // A client's index above ours comes from another store, so respond at once. The exception is the
+  // next odd index, which a restarted bridge uses. A client that alternates between bridges would
+  // otherwise spin.
   return index_of(query) <= query.index && query.index <= (index_ | 1U);
 }
 

@@ -110,7 +110,7 @@ std::string reply_to(const DnsServer::Answer& answer, std::string_view query, bo
 }  // namespace
 
 Result<DnsServer> DnsServer::listen(const HostPort& at) {
-  // The port that the system chooses for TCP may be in use for UDP; then try another one.
+  // The port that the system chooses for TCP may be in use for UDP. If so, try another port.
   for (int attempt = 1;; ++attempt) {
     auto tcp = open_socket(at, SOCK_STREAM);
     if (!tcp) return tcp.error();

@@ -54,7 +54,7 @@ std::vector<Record> records_of(const Instance& instance, const std::string& zone
   return records;
 }
 
-// Whether a tag such as "v1.2" can be a DNS name of several labels. A gateway's rule cannot.
+// Whether a tag such as "v1.2" is a valid dotted DNS name. A tag with a gateway's rule is not.
 bool is_dotted_tag(const std::string& tag) {
   constexpr std::size_t kBytesMax = 63;
   return tag.contains('.') && tag.size() <= kBytesMax && is_alphanumeric_or(tag, ".-_");
@@ -76,7 +76,8 @@ std::set<std::string> tag_labels_of(const Instance& instance) {
   return labels;
 }
 
-// Returns the instance's DNS labels. Its id is one too, if the id is a label apart from "_".
+// Returns the instance's DNS labels. They include its id, if the id is a valid label except for
+// "_".
 std::set<std::string> instance_labels_of(const Instance& instance) {
   std::set<std::string> labels{registry::instance_label(instance.id), target_label_of(instance)};
   if (instance.id == underscored_label(instance.id)) labels.insert(instance.id);

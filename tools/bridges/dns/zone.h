@@ -30,9 +30,9 @@ struct DnsOptions {
   std::vector<std::string> name_servers{};
   // The IP addresses of ns.<domain>, with 4 or 16 bytes each.
   std::vector<std::string> own_addresses{};
-  // If true, non-recursive queries get CNAME records too. By default they do not, because they come
-  // from resolvers that follow a delegation. Such a resolver asks for the A record first (RFC 9156)
-  // and follows the CNAME, so its clients would not find the name's SRV records.
+  // If true, non-recursive queries get CNAME records too. This is off by default, because these
+  // queries come from resolvers that follow a delegation. A resolver asks for the A record first
+  // (RFC 9156) and follows the CNAME, so its clients would not find the name's SRV records.
   bool has_aliases_for_all = false;
   // Set this if the system's resolver may query this server. The bridge then refuses queries for a
   // host name while it resolves that name. Otherwise it would get its own stale answer back.

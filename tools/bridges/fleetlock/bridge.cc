@@ -31,14 +31,14 @@ constexpr std::chrono::seconds kResponseTimeMax(24);
 
 struct Call {
   enum class Kind : std::uint8_t {
-    pre_reboot,    // take the permit, or have it again
-    steady_state,  // give it back, if this id has it
+    pre_reboot,    // acquire the permit, or confirm that this id holds it
+    steady_state,  // release the permit, if this id holds it
   };
   Kind kind = Kind::pre_reboot;
   std::string id{};
   std::string group{};    // the rollout's name
   std::string zone{};     // from a base URL that ends in /zone/NAME/; the protocol has none
-  std::string address{};  // from which the call came
+  std::string address{};  // the client's IP address
 
   // Returns "ID (ADDRESS)" for messages, because Zincati's ids are unreadable hashes.
   std::string host() const { return address.empty() ? id : formatted("{} ({})", id, address); }
@@ -163,8 +163,8 @@ struct Job {
   Call call;
   http::Reply reply;
   Instant poll_until;
-  std::stop_token over;       // nobody waits for the answer any more
-  std::stop_token poll_over;  // that, or the client may have left
+  std::stop_token over;       // fires when nobody waits for the response any more
+  std::stop_token poll_over;  // fires with `over`, or when the client half-closes
 };
 
 // Serves FleetLock from standing rollouts. Each request reads the store; nothing is cached.

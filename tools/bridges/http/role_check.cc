@@ -62,7 +62,7 @@ Response role_response(const Request& request, const election::Serving& serving)
   if (path != "/replica" && path != "/read-only" && path != "/health") {
     return text_response(404, "this port serves /primary, /replica, /read-only and /health");
   }
-  // Such a check selects some of Patroni's members, and must not pass on all of ours.
+  // In Patroni, a tag_ parameter selects some members, so it must not match all our candidates.
   const auto is_tag = [](const auto& field) { return field.first.starts_with("tag_"); };
   if (std::ranges::any_of(request.query, is_tag)) {
     return text_response(503, "a candidate has no tags");

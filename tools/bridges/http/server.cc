@@ -53,7 +53,7 @@ struct Exchange {
   void post(std::function<void(Loop&, Connection*)> work) const;
 
   const std::weak_ptr<Loop> loop;
-  const std::uint64_t request;  // these numbers never repeat
+  const std::uint64_t request;  // the request's number, which is never reused
   std::atomic<bool> is_answered = false;
 };
 

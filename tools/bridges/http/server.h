@@ -24,7 +24,7 @@ struct Exchange;
 
 struct Limits {
   // The limit on open connections, which is lowered to fit the limit on open files. At the limit, a
-  // new connection evicts the one that has been idle longest. Waiting requests may use only nine
+  // new connection evicts the longest idle connection. Waiting requests may use only nine
   // tenths of the connections. Beyond that, a request that would have to wait gets status 503.
   std::size_t connections_max = 20'000;
   // The size limits for a request's headers and body. A larger request gets status 431 or 413.

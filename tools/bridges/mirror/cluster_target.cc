@@ -19,7 +19,7 @@
 namespace conclave::mirror {
 namespace {
 
-// Each mirror reads its source every second, so a nonce passes through three clusters in this time.
+// Time for a mirror's nonce to travel a cycle of three clusters. Each mirror polls once a second.
 constexpr Duration kNonceRoundTrip = std::chrono::seconds(4);
 // The minimum TTL of copied leases, which leaves time to restart a mirror before they expire.
 constexpr std::chrono::seconds kShortestTtl(60);
@@ -225,8 +225,8 @@ class ClusterTarget final : public MirrorTarget {
     return {};
   }
 
-  // Stores the list together with the previous state, which remains valid with the new list. So the
-  // list takes no room in the transaction that writes the changes.
+  // Stores the list of keys that others wrote. The list is committed with the previous state, which
+  // stays valid, so that it takes no room in the transaction that writes the changes.
   Result<void> store_foreign_list(const std::shared_ptr<const std::set<Digest>>& foreign) {
     if (foreign == offered_) return {};
     const std::string text = text_of_digests(*foreign);
@@ -260,8 +260,8 @@ class ClusterTarget final : public MirrorTarget {
     has_list_ = !commit(std::move(txn), state_);
   }
 
-  // If a new mirror completes a cycle, that mirror must be the one that exits. So it neither copies
-  // keys nor forwards other mirrors' nonces until its own nonce has had time to come back.
+  // If a new mirror completes a cycle, the new mirror must exit, and not an older mirror. So wait
+  // until our nonce could have come back, before copying keys or forwarding other mirrors' nonces.
   Result<void> wait_for_own_nonce() {
     Process& process = source_.process();
     const Instant end = process.now() + kNonceRoundTrip;
@@ -350,7 +350,7 @@ class ClusterTarget final : public MirrorTarget {
       if (present.empty()) return ownership_error(present);
       if (present.front().value == stored_) return std::optional<std::int64_t>();
       if (present.front().value != text) {
-        // During a takeover, this means that the previous mirror has just written again.
+        // We are still taking over, and the previous mirror has just written its state again.
         if (!was_open_) return Error{Errc::mismatch, ""};
         return ownership_error(present);
       }
@@ -468,19 +468,19 @@ class ClusterTarget final : public MirrorTarget {
       std::string(roots::kMirrors) + session::encode_part(options_.dest_prefix);
   // The key of MirrorState::foreign_list.
   const std::string list_key_ = foreign_lists_prefix() + session::encode_part(options_.dest_prefix);
-  std::shared_ptr<const std::set<Digest>> offered_{};  // to the target, which may have refused it
+  std::shared_ptr<const std::set<Digest>> offered_{};  // the last list sent, even if refused
   bool has_list_ = false;                              // list_key_ may exist
   std::optional<std::string> stored_{};                // the value of the state key
-  std::int64_t stored_at_ = 0;                         // its revision
-  std::int64_t found_at_ = 0;  // its revision before open(); later writes are those of others
+  std::int64_t stored_at_ = 0;                         // the state key's revision
+  std::int64_t found_at_ = 0;  // the state key's revision before open(); others made later writes
   std::int64_t listed_at_ = 0;
   MirrorState state_{};
   bool was_open_ = false;
   bool is_first_mirror_ = false;  // there was no state before this one
   std::int64_t transactions_ = 0;
-  std::int64_t keys_ = 0;  // that the copy should have
+  std::int64_t keys_ = 0;  // the number of keys that the copy should have
   std::map<LeaseId, Instant> renewals_{};
-  bool may_read_states_ = true;  // all of the source's
+  bool may_read_states_ = true;  // whether we may list all mirror states in the source
   std::set<std::uint64_t> upstream_{};
   bool publishes_upstream_ = false;
 };

@@ -20,11 +20,13 @@ constexpr std::size_t kBacklogBytes = 32'000'000;
 constexpr std::size_t kOverheadBytes = 100;  // of a change or an event, besides key and value
 // The size limit of MirrorState::pending: twice etcd's default limit of puts in one revision.
 constexpr std::size_t kPendingMax = 256;
-// The state is written with each change, so it holds few witnesses. Witnesses matter only after the
-// mirror was stopped. With --once that is the normal case, so more are stored.
+// Witnesses are keys recorded to detect a restore while the mirror is stopped. The state is written
+// with each change, so it holds few. It holds more with --once, where the mirror is usually
+// stopped.
 constexpr std::size_t kWitnessesOfOnce = 64;
 constexpr std::size_t kWitnesses = 4;
-// The limits on recorded names of kept keys. Above them, compacted deletions are not copied.
+// How many keys that the source lost are recorded by name. Beyond these limits, deletions that a
+// compaction has hidden are not copied.
 constexpr std::size_t kKeptMaxOfOnce = 4096;
 constexpr std::size_t kKeptMax = 64;
 
@@ -380,7 +382,7 @@ Result<std::size_t> Copier::write_some(std::span<const Intent> intents) {
   MirrorState state = state_;
   const bool has_deleted = count == intents.size() || intents[count].wanted;
   if (has_deleted) state.point = source_keys_.point(options_.once ? kWitnessesOfOnce : kWitnesses);
-  // Remember the keys that the previous run kept, until all deletions have been handled.
+  // Until all deletions are handled, remember the keys that the source lost before this run.
   state.record_kept(kept_.names, options_.once ? kKeptMaxOfOnce : kKeptMax,
                     /*forgets_earlier=*/has_deleted);
   state.is_complete = count == intents.size() && too_large_.names.empty();
@@ -402,7 +404,7 @@ Result<std::size_t> Copier::write_some(std::span<const Intent> intents) {
   return without ? Result<std::size_t>(count) : without.error();
 }
 
-// Records the keys whose copies are older than the state's revision, so they still count as ours.
+// Records the keys whose copies are older than the state's revision, to mark them as the mirror's.
 void Copier::record_pending(std::span<const Intent> rest, MirrorState& state) const {
   state.pending.clear();
   for (const Intent& intent : rest.first(std::min(rest.size(), kPendingMax))) {
@@ -426,8 +428,8 @@ void Copier::record_action(const Intent& intent, Action action) {
   target_.set_author(intent.name, *copied);
 }
 
-// With --once, nobody renews leases, so leased copies would expire while their originals exist. So
-// only a key that is a recipe's on either side gets a lease: a copied lock must not block forever.
+// With --once, nobody renews leases, so a leased copy would expire while its original exists. Only
+// the keys of recipes get a lease then, because a copied lock must not block forever.
 bool Copier::needs_lease(const Intent& intent) const {
   if (!intent.wanted || intent.wanted->lease == 0 || !target_.has_leases()) return false;
   return !options_.once || is_recipe_key(options_.prefix + intent.name, intent.wanted->lease) ||

@@ -274,10 +274,10 @@ class DirectoryTarget final : public MirrorTarget {
     }
     if (foreign) {
       process_.warn(*foreign + " was not written by a mirror; such files stay as they are");
-      folders.clear();  // the empty ones may belong to it, as in .git
+      folders.clear();  // other programs may need their empty folders, as in .git
     }
     for (const char* file : {kNew, kMoved}) fs::remove(root_ / file);
-    // Empty directories could be in the way of a file. Nested ones come later in the list.
+    // Empty directories could be in the way of a file. Subdirectories come later in the list.
     for (auto folder = folders.rbegin(); folder != folders.rend() && !was_open_; ++folder) {
       std::error_code not_empty;
       fs::remove(*folder, not_empty);
@@ -382,7 +382,8 @@ class DirectoryTarget final : public MirrorTarget {
 
   Result<void> replace_file(const fs::path& file, const std::string& text) const {
     FileAccess access = access_;
-    if (file == root_ / kNames) access.mode = access.mode.value_or(0) | 0600;  // it is appended to
+    if (file == root_ / kNames)
+      access.mode = access.mode.value_or(0) | 0600;  // we append to %names
     fs::remove(root_ / kNew);
     const Result<void> good = fs::exists(file) ? write_successor(root_ / kNew, file, text)
                                                : create_file(root_ / kNew, text, access);
@@ -403,7 +404,7 @@ class DirectoryTarget final : public MirrorTarget {
     if (place.parent_path() == root_ / kLong && !fs::exists(place)) {
       process_.inform("a key whose name is too long for a file is in " + place.string());
     }
-    ::rmdir(place.c_str());  // only an empty one
+    ::rmdir(place.c_str());  // removes the directory only if it is empty
     return replace_file(file_of(name), value);
   }
 
@@ -431,16 +432,16 @@ class DirectoryTarget final : public MirrorTarget {
   Process& process_;
   const fs::path root_;
   const bool replaces_;
-  FileAccess access_;  // of new files
+  FileAccess access_;  // the owner and mode of new files
   // Holds the lock on the directory, until this object is destroyed.
   std::unique_ptr<DIR, int (*)(DIR*)> lock_{nullptr, ::closedir};
   bool was_open_ = false;
-  long name_bytes_max_ = 0;  // of one part of a path
+  long name_bytes_max_ = 0;  // the length limit of a file name
   std::string stored_{};     // the text of %state
   FileRecords records_{};
-  std::string unstored_{};    // lines for %names
+  std::string unstored_{};    // lines not yet written to %names
   std::size_t appended_ = 0;  // changes in %names since it was written anew
-  std::int64_t files_ = 0;    // that the directory should have
+  std::int64_t files_ = 0;    // the number of files that the directory should have
 };
 
 }  // namespace

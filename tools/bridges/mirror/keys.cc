@@ -7,7 +7,7 @@
 namespace conclave::mirror {
 namespace {
 
-// Limits the foreign keys that are listed in the state, which is written with each change.
+// The state lists at most this many keys that others wrote, as it is rewritten with each change.
 constexpr std::size_t kForeignMax = 64;
 
 Digest fingerprint_of(const std::string& name, const SourceKey& key) {
@@ -144,8 +144,8 @@ void Manifest::set(const std::string& name, const std::optional<CopiedKey>& copi
 
 void Manifest::record_in(MirrorState& state) {
   const bool are_many = foreign_.size() > kForeignMax;
-  // Rebuild a long list only when the copy is complete. The old list is safe, because any foreign
-  // key that it lacks is newer than listed_at, and so is not taken for the mirror's.
+  // Rebuild a long list of foreign keys (keys that others wrote) only when the copy is complete.
+  // The old list is safe: a key that it lacks is newer than listed_at, so never counts as ours.
   if (!are_many) {
     foreign_list_.reset();
   } else if (!foreign_list_ || (foreign_changed_ && state.is_complete)) {

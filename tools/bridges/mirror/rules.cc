@@ -24,9 +24,9 @@ bool is_unchanged(const std::string& name, const SourceKey& key, const SourcePoi
          copied->second.digest == key.digest;
 }
 
-// Returns the create revision of the newest witness that the source still has, or 0. A diverged
-// store may give a key the same create revision by chance, and each further witness raises that
-// chance. So all witnesses but the first must also have unchanged values.
+// Returns the create revision of the newest Witness key that the source still has, or 0. A diverged
+// store may give a key the same create revision by chance, and more witnesses make a match
+// likelier. So all witnesses but the first must also have unchanged values.
 std::int64_t witnessed_revision(const SourcePoint& point, const Snapshot& now,
                                 const CopiedKeys& copy) {
   std::int64_t revision = 0;

@@ -28,7 +28,7 @@ struct MirrorOrigin {
 };
 
 // A source key that is recorded to detect a wipe or restore. If the source still has this key with
-// this create revision, then its history up to that revision is the history that was copied.
+// this create revision, then its history up to that revision matches the copy.
 struct Witness {
   Digest name = 0;
   std::int64_t created = 0;

@@ -23,7 +23,7 @@ class Caches {
 
  private:
   // A view of the keys that was sent to the program. Each reply has its own version number, and
-  // `last_version` is that of the last reply that was built from this view.
+  // `last_version` is the version of the last reply that was built from this view.
   struct Sent {
     KeyView view;
     std::uint64_t reloads = 0;

@@ -28,8 +28,8 @@ std::vector<std::string> Calls::reader_endpoints() const {
   return endpoints;
 }
 
-// The reader gets only the endpoint that client() is connected to. A client trusts its configured
-// endpoints, but a discovered one may lead to another cluster. client() checks that on connecting.
+// Gives the reader only the endpoint that client() is connected to and has verified. The reader
+// would trust any endpoint that it is given, but a discovered endpoint may lead to another cluster.
 void Calls::guide_reader() {
   Client* const reader = is_closing_ || is_guiding_ ? nullptr : started_reader();
   if (reader == nullptr) return;

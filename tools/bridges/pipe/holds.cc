@@ -98,7 +98,7 @@ struct Holds::Wait {
   std::optional<Duration> heartbeat;
   std::vector<std::string> run_keys;
   Instant began;
-  runner::WaitMachine machine;  // so that a wait outlasts outages as that of the command does
+  runner::WaitMachine machine;  // retries through outages, as the command line tool does
   bool leaves_running;
 };
 
@@ -383,7 +383,8 @@ void Holds::queue(const WaitPointer& wait) {
             [this, wait, cancelled](const Result<void>&) { fail(*wait, cancelled); });
       }
       if (got && !wait->run_keys.empty()) {
-        // Also release a run first, because it would count as failed if its session ended.
+        // Release a run before responding, because the run would count as failed if its session
+        // ended.
         const auto permit = std::make_shared<Permit>(std::get<Permit>(*std::move(got)));
         return calls_.run_blocking([this, wait, cancelled, permit] {
           static_cast<void>(permit->release_unused());
@@ -560,7 +561,7 @@ void Holds::watch(RequestId id) {
   std::string why = refusal() ? refusal()->message : "the session was not renewed in time";
   if (is_overdue) why = "no heartbeat came in time";
   send_loss(calls_.output(), id, hold.what, why, processes);
-  // A missed heartbeat leaves a run unfinished and uses a task's attempt. An outage uses none.
+  // A missed heartbeat leaves a run unfinished and counts as a task's attempt. An outage does not.
   const bool expires = is_overdue || task(id) == nullptr;
   const auto release = [expires, handle = hold.handle] {
     if (expires) std::visit([](const auto& each) { each.heartbeat(Duration(0)); }, *handle);
@@ -574,7 +575,7 @@ void Holds::watch(RequestId id) {
 
 void Holds::lose(RequestId id) {
   const Hold& hold = held_.at(id);
-  // Skip a hold that has expired: the program knows that, and may be running cleanup commands.
+  // Skip an expired hold. The program knows of the expiry, and may be running cleanup commands.
   std::vector<pid_t> processes;
   if (hold.thread && !hold.is_running_short) processes = subprocesses_of(*hold.thread);
   if (!processes.empty()) {
@@ -737,7 +738,7 @@ std::int64_t Holds::valid_until_ns() {
       lost.push_back(id);
   }
   for (const RequestId id : lost) lose(id);
-  // Keep idle workers during an outage, because they have attempts to refund afterwards.
+  // Keep idle workers during an outage, as they must correct their tasks' attempt counts later.
   if (session_ && session_->valid())
     workers_.close_idle(calls_.executor().now(), calls_.options().ttl);
   return std::max(until, Instant()).time_since_epoch().count();
@@ -757,8 +758,8 @@ void Holds::close(std::function<void()> done) {
       std::this_thread::sleep_for(kSubprocessCheck);
     ending.then();
   }
-  // The parent died with these tasks. Drop them before the session, or that would count as an
-  // outage.
+  // The parent died while running these tasks. Drop the tasks before closing the session, or their
+  // attempts would be treated as lost in an outage, and would not count.
   std::erase_if(held_, [this](const auto& each) { return task(each.first) != nullptr; });
   if (!session_) return done();
   // Close the session first: revoking its lease removes all keys at once, not one by one.

@@ -28,8 +28,8 @@ namespace conclave::pipe_bridge {
 
 SessionOptions session_options(const ServeOptions& options);
 
-// Manages the program's holds: its locks, leaderships, permits, tasks and runs of jobs. A hold's id
-// is that of the request that acquired it. All holds share one session, which is opened on demand.
+// Manages the program's holds: its locks, leaderships, permits, tasks and runs of jobs. A hold has
+// the id of the request that acquired it. All holds share one session, which is opened on demand.
 class Holds {
  public:
   explicit Holds(Calls& calls);
@@ -70,8 +70,8 @@ class Holds {
   std::int64_t valid_until_ns();
   // If the cluster is refusing to renew the session, returns the cluster's error.
   std::optional<Error> refusal() const;
-  // Terminates the subprocesses of the holds that are about to be lost. A timer calls this, but a
-  // caller that blocks the loop thread has to do so itself.
+  // Terminates the subprocesses of the holds that are about to be lost. A timer calls this method.
+  // Code that blocks the loop thread must call it too.
   void watch_subprocesses();
   // Terminates the guarded subprocesses, and then releases all holds at once.
   void close(std::function<void()> done);
@@ -93,13 +93,13 @@ class Holds {
     std::uint64_t mark = 0;               // the mark on subprocesses started under the hold, or 0
     std::optional<GuardedThread> thread{};
     Instant heartbeat_due = Instant::max();
-    bool is_running_short = false;  // it is about to be lost, but `thread` has no subprocess
+    bool is_running_short = false;  // the hold expires soon, but `thread` has no subprocess
   };
 
   Result<void> acquire(const Call& call, Request& request, const char* kind, Attempt attempt,
                        std::vector<std::string> run_keys = {});
   Result<void> note_queue(const std::string& name);
-  // Opens a session if none is valid, and calls `done` with the outcome of one attempt at that.
+  // Opens a session if none is valid, and calls `done` with the result. It tries only once.
   void with_session(const std::stop_token& stop, std::optional<Instant> deadline,
                     const Handler<void>& done);
   void await_session(const WaitPointer& wait);

@@ -275,7 +275,7 @@ class Server {
     // Block this thread while the parent is stopped, so that no session is renewed. When the parent
     // resumes, it reads the tick above, and so does not consider this process hung.
     while (is_stopped && is_parent_stopped()) {
-      holds_.watch_subprocesses();  // They may not have been stopped with the parent.
+      holds_.watch_subprocesses();  // Subprocesses may run on while the parent is stopped.
       std::this_thread::sleep_for(kStoppedCheck);
     }
     const Duration interval =
@@ -293,7 +293,7 @@ class Server {
   EventLog& events_;
   std::function<void()> endpoint_change_;
   Executor::TimerId tick_timer_ = 0;
-  std::counting_semaphore<2> room_{2};  // for batches that the loop thread has not handled
+  std::counting_semaphore<2> room_{2};  // limits the batches queued for the loop thread
 };
 
 // Reads until the input ends or the parent exits. A fork of the parent may keep the input open.

@@ -24,7 +24,8 @@
 namespace conclave::pipe_bridge {
 namespace {
 
-// A mark's high bits identify the program. This many low bits hold the milliseconds since boot.
+// A mark tags subprocesses. Its high bits identify the program, and these low bits hold the uptime
+// in milliseconds.
 constexpr unsigned kTimeBits = 40;
 
 // Mixes in the PID namespace, because programs in different containers can have the same pid.

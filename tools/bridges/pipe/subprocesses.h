@@ -26,8 +26,8 @@ void end_subprocesses(pid_t program, std::uint64_t first, Duration ttl);
 // A thread of the parent that works under a hold.
 struct GuardedThread {
   std::int64_t id = 0;
-  std::vector<std::int64_t> spare{};   // its children that do not belong to the hold
-  std::vector<std::int64_t> forked{};  // processes that a fork server has started for it
+  std::vector<std::int64_t> spare{};   // the thread's children from outside the hold
+  std::vector<std::int64_t> forked{};  // processes that a fork server started for the thread
 };
 
 // The running processes that `thread` has started under its hold, with their descendants. Leaves

@@ -85,8 +85,8 @@ backend {{label}}
 )";
 
 // Caddy before 2.7, as in Debian 12, knows no weights. So an address is listed several times.
-// Any default time limit for answers would cut long requests, so render demands one of the user.
-// Caddy holds each try without an answer against the instance, so one GET must not reach max_fails.
+// Any default response timeout would cut off long requests, so the user must set the timeout.
+// Caddy counts each unanswered try as an instance's failure, so one GET must not reach max_fails.
 // A request that could not connect is always repeated. Any other needs an lb_retry_match:
 // - The first lets a request wait if all instances are out. Caddy 2.6 would fail it.
 // - The second repeats a GET once. Caddy has no counter, but path_regexp leaves its match behind,

@@ -20,8 +20,8 @@ bool is_letter_or_colon(char c) {
 }
 
 // Copies plain characters, and writes any other one as ".." and two hexadecimal digits. A "." is
-// copied only before a plain character or at the end, so that it cannot be taken for the beginning
-// of such a code.
+// copied only before a plain character or at the end, so that it is not mistaken for the start of
+// an escape.
 std::string label(std::string_view text, bool (*is_plain)(char)) {
   std::string out;
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -145,7 +145,7 @@ std::vector<InstancePointer> repeated_by_weight(std::span<const InstancePointer>
     sum += known->instance.weight;
     divisor = std::gcd(divisor, std::int64_t{known->instance.weight});
   }
-  // Rounding must leave a large service enough items to tell its weights apart.
+  // Allow more items for a large service, so that rounding does not make its weights equal.
   const std::int64_t items_max = std::max(kItemsMax, 4 * std::ssize(instances));
   divisor = std::max({divisor, (sum + items_max - 1) / items_max, std::int64_t{1}});
   std::vector<InstancePointer> items;

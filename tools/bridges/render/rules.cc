@@ -14,7 +14,7 @@ namespace {
 
 // Limits the newly missing keys, because each needs a search through the old file.
 constexpr int kNewlyMissingMax = 1000;
-constexpr std::size_t kMissingLinesBytesMax = std::size_t{64} << 20;  // a line counts for each key
+constexpr std::size_t kMissingLinesBytesMax = std::size_t{64} << 20;  // summed over missing keys
 
 enum class OldLine : std::uint8_t { none, without_value, with_value };
 

@@ -133,7 +133,8 @@ void Ads::on_timer(Instant now) {
       stream.earlier_clusters = 0;
       due_.insert(id);
     }
-    // Apply deferred names now: gRPC for Java sends no ACK for a type it no longer subscribes to.
+    // Apply postponed subscriptions now: gRPC for Java sends no ACK after unsubscribing from a
+    // type.
     for (const Type type : kTypes) {
       auto& deferred = stream.of(type).deferred;
       if (!deferred || now < stream.waits_since + kAcknowledgingTime) continue;
@@ -279,7 +280,7 @@ void Ads::unsubscribe(StreamId id, const std::string& service) {
 }
 
 std::set<StreamId> Ads::take_due() {
-  // Wake one stream at a time, because its response's size decides whether another one fits.
+  // Wake one stream at a time, because its response's size decides whether the next response fits.
   while (due_.empty() && !waiting_.empty() && unread_bytes_ < limits_.unread_bytes) {
     if (const auto next = streams_.find(waiting_.front()); next != streams_.end()) {
       next->second.is_waiting = false;
@@ -310,7 +311,7 @@ std::optional<std::string> Ads::take_response(Instant now, StreamId id) {
   for (const Type type : kTypes) {
     Subscription& subscription = stream.of(type);
     if (!subscription.is_due && subscription.unsent.empty()) continue;
-    // Apply deferred names now: a client that ACKs slowly may never send a current nonce.
+    // Apply postponed subscriptions now: a client that ACKs slowly may never send a current nonce.
     if (auto names = std::exchange(subscription.deferred, std::nullopt)) {
       subscribe(id, stream, type, std::move(*names));
     }

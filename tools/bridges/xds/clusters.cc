@@ -62,7 +62,7 @@ const Encoded& Clusters::all() {
 
 const Encoded& Clusters::host_routes() {
   if (host_routes_) return *host_routes_;
-  std::map<std::string, std::string> services;  // by host; empty if several have that host
+  std::map<std::string, std::string> services;  // by host name; "" if services share the name
   for (const auto& [service, cluster] : clusters_) {
     const auto [at, is_new] = services.emplace(host_of_service(service), service);
     if (!is_new) at->second.clear();

@@ -75,8 +75,8 @@ void use_this_stream(wire::ConfigSource& source) {
   source.set_resource_api_version(kApiV3);
 }
 
-// gRPC's C core, and so Python, writes the cluster of a route into JSON without escaping it. Such a
-// service gets a cluster with its name in hexadecimal digits.
+// gRPC's C core, which Python uses, writes a route's cluster name into JSON without escaping it. So
+// a service name with a quote or a backslash is encoded in hexadecimal.
 std::string cluster_for_route(const std::string& service) {
   if (service.find_first_of("\"\\") == service.npos && !service.starts_with(kHexPrefix)) {
     return service;

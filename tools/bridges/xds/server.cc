@@ -45,7 +45,7 @@ void set_limits(grpc::ServerBuilder& builder) {
            // Envoy pings to detect a dead server. By default, gRPC disconnects frequent pingers.
            {GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0},
            {GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1},
-           // The server finds dead clients in the same way.
+           // The server also sends pings, to detect dead clients.
            {GRPC_ARG_KEEPALIVE_TIME_MS, 60'000},
            {GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 30'000},
            {"grpc.http2.ping_timeout_ms", 30'000},
@@ -130,7 +130,7 @@ class PeerSockets {
  private:
   mutable std::mutex mutex_;
   std::unordered_map<std::string, int> sockets_;
-  std::unordered_map<int, std::string> peers_;  // tells what to forget when a number is used again
+  std::unordered_map<int, std::string> peers_;  // each socket's peer, erased when the fd is reused
 };
 
 // One call of a client. It lives until gRPC has reported the end of all its operations.
@@ -154,7 +154,7 @@ struct Call {
   int operations = 0;
   bool is_writing = false;
   bool is_finishing = false;
-  std::optional<grpc::Status> ending;  // how it ends, once nothing is left to write
+  std::optional<grpc::Status> ending;  // the status to send after the last response
 
   void* begin(Tag& tag) {
     ++operations;
@@ -393,7 +393,7 @@ class XdsServer {
   HostLookups lookups_;
 
   mutable std::mutex mutex_;  // for the members below, except thread_
-  std::string shortage_;      // of descriptors, until it is reported
+  std::string shortage_;      // an unreported warning about a lack of descriptors
   std::vector<std::string> refused_;
   http::RefusalLog refusals_{[this](const std::string& line) { refused_.push_back(line); }};
   std::optional<Ads> ads_;

@@ -38,9 +38,9 @@ Result<std::string> failsafe_address(const Database& database, const std::string
   return url->address().substr(stand_in.size());
 }
 
-// Returns the shipped hook folder and then the user's, because a virtual IP must come second. A
-// user's folder with all three hooks below replaces the shipped folder. A folder that has
-// priority-from but not all three replaces it only later, when the hooks are read, with a warning.
+// Returns the shipped hook folder and then the user's, because a virtual IP must come second. If a
+// user's folder has all three hooks below, the shipped folder is left out. HookFolders::read() also
+// drops the shipped folder, with a warning, if a user's folder has priority-from.
 std::string hook_folders(const Database& database, const std::vector<std::string>& given) {
   std::error_code error;
   const bool has_own_version = std::ranges::any_of(given, [&error](const std::string& folder) {

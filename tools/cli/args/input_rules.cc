@@ -41,8 +41,8 @@ std::string in_seconds(std::string_view text) {
   return std::to_string(time->count() / 1000);
 }
 
-// Puts a NUL between the pairs of "a=1,b=2". A comma belongs to the value if no "=" follows before
-// the next one, or if it is written as "\,". Commas after the end of a value mean nothing.
+// Replaces the commas between the pairs of "a=1,b=2" with NUL. A comma stays in the value if it is
+// written as "\,", or if no "=" follows before the next comma. Trailing commas are dropped.
 std::string as_named_values(std::string_view text) {
   std::string pairs;
   std::string gap;  // the commas and blanks since the last chunk

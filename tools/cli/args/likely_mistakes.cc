@@ -25,7 +25,7 @@ void add_misplaced_operands(const Arguments& arguments, std::vector<std::string>
   if (std::ranges::any_of(verb.flags, shows_intent)) return;
   for (const std::string& word : arguments.operands) {
     const auto flag = std::ranges::find(verb.flags, word, &Flag::name);
-    // --list and --status are aliases, of which a verb's table has only one.
+    // --list and --status are aliases, and a verb's table has only one of the two.
     const bool is_action = word == kListFlag.name || word == kStatusFlag.name ||
                            (flag != verb.flags.end() && flag->acts_on_existing);
     if (!is_action && !(word.contains('/') && runner::why_cannot_start(word).empty())) continue;
@@ -88,7 +88,7 @@ std::string unread_variables(const Arguments& arguments, const Environment& envi
   std::string theirs;
   std::string ours;
   int count = 0;
-  // Only these choose a cluster or a user. A warning about the others would just be noise.
+  // Only these flags choose a cluster or a user. A warning about other flags would just be noise.
   for (const TextFlag flag :
        {kEndpointsFlag, kCacertFlag, kCertFlag, kKeyFlag, kUserFlag, kPasswordFlag}) {
     const std::string own = variable_of(flag);

@@ -12,8 +12,8 @@ namespace conclave::cli {
 std::vector<std::string> likely_mistakes(const Arguments& arguments);
 
 // Returns a sentence that names the ETCDCTL_* variables which differ from the values in use, or "".
-// It tells a user who expects these variables to work why the store is unreachable. conclave
-// ignores them, so that a script which set them for another cluster does not take its locks there.
+// The sentence may explain to a user why the store is unreachable. conclave ignores the variables,
+// because a script may have set them for a different cluster.
 std::string unread_variables(const Arguments& arguments, const Environment& environment);
 
 }  // namespace conclave::cli

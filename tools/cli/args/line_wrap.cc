@@ -26,8 +26,8 @@ ProseBlock prose_block_of(const std::string& line) {
   return {line.substr(0, text_at), line.substr(text_at)};
 }
 
-// A line continues the block above it if it has no term and begins below that block's text.
-// Indented lines without any term, such as commands, stay apart.
+// A line continues the block above if it has no term (such as a flag) and is aligned with the
+// block's text. Indented lines in a block without a term, such as commands, are not joined.
 bool continues_block(const ProseBlock& above, const ProseBlock& line) {
   const auto has_term = [](const ProseBlock& block) {
     return block.head.find_first_not_of(' ') != std::string::npos;

@@ -52,7 +52,7 @@ std::string both_spellings(const Flag& flag) {
   return std::string{'-', flag.letter} + " (" + dashed(flag) + ")";
 }
 
-// The flag that `word` gives, with or without a value; null if it gives none of `flags`.
+// Returns the flag that `word` names, with or without a value, or null if it is not in `flags`.
 const Flag* flag_given_by(const std::string& word, std::span<const Flag> flags) {
   if (!is_flag(word)) return nullptr;
   const std::string name = word.substr(0, word.starts_with("--") ? word.find('=') : 2);
@@ -126,7 +126,7 @@ bool takes_next_word(const std::string& word) {
   return flag != nullptr && flag->kind != ValueKind::boolean && names(word, *flag);
 }
 
-// The index of the first word from `from` on that is neither a flag nor a global flag's value.
+// Returns the index of the next word from `from` that is neither a flag nor a global flag's value.
 std::size_t next_plain_word(std::span<const std::string> words, std::size_t from) {
   std::size_t index = from;
   while (index < words.size() && is_flag(words[index]))
@@ -289,7 +289,7 @@ class Parser {
     return unknown_word(second, complaint, words_[first]);
   }
 
-  // An unknown flag is reported first: the word taken for a command may be that flag's value.
+  // Report an unknown flag first, because the supposed command may really be that flag's value.
   Error unknown_word(std::size_t at, const std::string& complaint, std::string_view group) const {
     for (std::size_t i = 0; i < at; ++i) {
       // Strip the flag's value, which follows the = of a long flag or the letter of a short flag.
@@ -351,7 +351,7 @@ class Parser {
         continue;
       }
       const Flag* const flag = flag_given_by(word, flags_);
-      // The word after a mistyped flag may be its value, so that flag is the error to report.
+      // The word after a mistyped flag may be the flag's value, so leave the flag to be reported.
       if (flag == nullptr && !program_at_) return;
       if (flag == nullptr) continue;
       if (program_at_ && flag_after_program_.empty()) flag_after_program_ = both_spellings(*flag);
@@ -364,8 +364,9 @@ class Parser {
   Result<void> check_flags_after_program() {
     if (!program_at_) return {};
     const std::string program = go_quoted(words_[*program_at_]);
-    // Run nothing. Also fail if -h follows an operand, because it may be the program's own flag. If
-    // an empty variable has dropped an operand, -h may even precede the supposed program.
+    // With --help, run nothing. Also fail if -h follows an operand, because -h may be meant for the
+    // user's program. If an operand was an empty variable, -h may even precede the supposed
+    // program.
     if (arguments_.help) {
       if (short_help_follows_operand_ && !begins_with_help_) {
         arguments_.help_is_short = true;
@@ -434,7 +435,7 @@ class Parser {
   }
 
   Result<void> take(const options::option& option) {
-    // Boost makes an operand of "--=x", which is a flag without a name.
+    // Boost parses "--=x" as an operand, although it is a flag without a name.
     if (option.position_key >= 0) return wrong("unknown flag --=");
     const Flag& flag = flag_of(option.string_key == alias_ ? alias_target_ : option.string_key);
     return set(flag, option.value.empty() ? "true" : option.value.front(), dashed(flag));
@@ -475,7 +476,7 @@ class Parser {
     return {};
   }
 
-  // The values are not named, since they may be passwords.
+  // The message omits the values, because they may be passwords.
   Error given_twice(const std::string& subject) const {
     return wrong(subject + " is given more than once, with different values");
   }
@@ -554,7 +555,7 @@ class Parser {
     return {};
   }
 
-  // In flock, -w limits the wait. A verb that prints nothing would ignore it, and wait forever.
+  // Rejects an invalid -w, which flock's users may mean as a timeout and which could go unnoticed.
   Result<void> check_format() const {
     if (!arguments_.takes(kTimeoutFlag) || !is_flag(arguments_.origin(kWriteOutFlag))) return {};
     const Result<PrintOptions> known = with_format(arguments_.get(kWriteOutFlag), {});

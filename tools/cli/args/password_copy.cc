@@ -12,7 +12,7 @@
 namespace conclave::cli {
 namespace {
 
-// The copy is "PATH\0LENGTH\0PASSWORD", combined with a one-time pad. It is filled up to a multiple
+// The copy is "PATH\0LENGTH\0PASSWORD", encrypted with a one-time pad. It is padded to a multiple
 // of kCopyBlockBytes, because every user can see its size. The key is "SEGMENT:PAD".
 constexpr std::size_t kCopyBlockBytes = 128;
 constexpr std::size_t kCopyBytesMax = 4096;
@@ -34,7 +34,7 @@ std::string share_password_copy(const std::string& path, const std::string& pass
   const int segment = ::shmget(IPC_PRIVATE, plain.size(), IPC_CREAT | 0644);
   if (segment < 0) return {};
   char* const copy = attach_segment(segment, 0);
-  // Linux keeps a removed segment, and lets others attach it, while any process has it attached.
+  // Mark the segment as removed now. Linux keeps it usable until the last process detaches it.
   ::shmctl(segment, IPC_RMID, nullptr);
   if (copy == nullptr) return {};
   for (std::size_t i = 0; i < plain.size(); ++i) copy[i] = static_cast<char>(plain[i] ^ pad[i]);

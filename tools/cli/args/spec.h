@@ -44,8 +44,8 @@ enum class ValueKind : std::uint8_t {
   duration,  // --timeout 5s, 500ms, 1m30s, 7d; a number alone is seconds
 };
 
-// A flag's name, and what it takes. Write it once, as a constant of one of the types below. The
-// constant begins the flag's row in a verb's table, and Arguments::get() reads the value by it.
+// A flag's name and value type. Define each flag once, as a constant of one of the types below. Use
+// the constant in the verb's table, and pass it to Arguments::get() to read the value.
 struct FlagId {
   std::string_view name{};
   ValueKind kind = ValueKind::boolean;  // for a list, the kind of each item
@@ -69,14 +69,14 @@ struct TextFlag : FlagId {
     if (of >= ValueKind::boolean) std::abort();  // such a constant does not compile
   }
 };
-// A text with items between commas. If the flag is given several times, the items add up.
+// A flag that takes a comma-separated list. If the flag is repeated, the lists are joined.
 struct ListFlag : TextFlag {
   explicit constexpr ListFlag(std::string_view flag, ValueKind of = ValueKind::text)
       : TextFlag(flag, of) {
     is_list = true;
   }
 };
-// Has one item for each time that it is given, so an item may contain commas.
+// A flag that may be repeated. Each occurrence gives one item, so an item may contain commas.
 struct RepeatedFlag : FlagId {
   explicit constexpr RepeatedFlag(std::string_view flag, ValueKind of = ValueKind::text)
       : FlagId(ListFlag(flag, of)) {
@@ -89,8 +89,8 @@ struct FlagDetails {
   char letter = 0;              // 0: has no short form
   std::string_view fallback{};  // the value if it is not given; empty: none
   std::string_view help{};
-  // True if this flag makes the verb act on an existing item, as --list does. No lookalike lock can
-  // then be created, so a suspicious exclusive name gets a warning instead of an error.
+  // True if this flag makes the verb act on an existing item, as --list does. A name with invisible
+  // characters then gets a warning instead of an error, because no new lock can be created with it.
   bool acts_on_existing = false;
   bool runs_command = false;  // COMMAND runs although acts_on_existing is set
   // A space-separated list of the flags, operand names or COMMAND that conflict with this flag.
@@ -123,8 +123,8 @@ struct Verb {
   std::string_view details{};  // further lines of its help, may be empty
   std::string_view example{};
   std::span<const Flag> flags{};
-  // The recipe that the first operand names an item of, such as a lock. Shell completion offers the
-  // items' names, and "permission denied" errors say which permissions the user needs.
+  // The recipe of the item that the first operand names, such as a lock. Shell completion uses it
+  // to offer names, and "permission denied" errors use it to list the needed permissions.
   const summary::Recipe* recipe = nullptr;
   int (*run)(const Arguments& arguments) = nullptr;  // returns the exit status
   std::string_view job{};                            // its heading in --help; set by all_verbs()

@@ -41,7 +41,7 @@ std::string suggested_verb(std::span<const Verb> verbs, std::string_view group,
 std::string suggested_flag(std::span<const Flag> flags, std::string_view typed) {
   typed = typed.substr(0, typed.find('='));
   typed.remove_prefix(std::min(typed.find_first_not_of('-'), typed.size()));
-  // One or two letters are short flags, perhaps of the user's command.
+  // Suggest nothing for one or two letters, which may be short flags of the user's command.
   if (typed.size() < 3 || typed.size() > kComparedBytesMax) return {};
   std::vector<std::string_view> names(flags.size());
   std::ranges::transform(flags, names.begin(), &Flag::name);

@@ -20,7 +20,7 @@ int ask_endpoints(const Arguments& arguments,
                   const std::function<int(MemberLinks&, const PrintOptions&)>& ask) {
   const auto printing = print_options(arguments);
   if (!printing) return fail(printing.error());
-  // The links have their own connections, so connect() would wrongly warn that no member responds.
+  // Avoid connect(), which would warn that no member responds, as each link connects on its own.
   auto options = client_options(arguments);
   if (!options) return fail(options.error());
   auto client = Client::connect(*std::move(options));

@@ -25,7 +25,7 @@ Result<void> receive(RawStream& stream, const CallOptions& options, SnapshotFile
     return error;
   };
   for (;;) {
-    // Check the token here. next() checks it only when it waits, which a slow disk can prevent.
+    // Check for a stop here. next() checks only while it waits, which a slow disk can prevent.
     if (options.stop.stop_requested()) return Error{Errc::cancelled, "interrupted"};
     const auto bytes = stream.next(options.stop, options.timeout);
     if (!bytes) {
@@ -127,7 +127,7 @@ int run_snapshot_save(const Arguments& arguments) {
   if (!options) return fail(options.error());
   // Tries the format on an empty result first, so that a wrong --write-out fails before the work.
   if (const auto shown = formatted(*options, SavedSnapshot()); !shown) return fail(shown.error());
-  // Do this before blocking signals, so that Ctrl-C ends a password prompt at once.
+  // Get the options before blocking signals, so that Ctrl-C ends a password prompt at once.
   const Result<ClientOptions> store = client_options(arguments);
   if (!store) return fail(store.error());
   const std::string& path = arguments.operands.at(0);

@@ -109,7 +109,7 @@ Result<server::NodeOptions> member_of(const Arguments& arguments) {
   return options;
 }
 
-// Refuses --mark-compacted without a bump, as etcdutl does: it marks the revisions below the bump.
+// Like etcdutl, refuses --mark-compacted without a bump, as it marks the revisions below the bump.
 Result<std::optional<std::int64_t>> revision_bump_of(const Arguments& arguments) {
   std::optional<std::int64_t> bump;
   if (arguments.has(kBumpRevisionFlag)) bump = arguments.get(kBumpRevisionFlag);
@@ -146,7 +146,7 @@ Result<RestoreFlags> restore_flags(const Arguments& arguments) {
       return wrong_flag(kRestoreTimeFlag, good.error().message + "; use the output of date +%s");
     flags.first.time = std::chrono::system_clock::from_time_t(time_s);
   } else if (!flags.first.bump && flags.member.initial_cluster.size() < 2) {
-    // Use the clock only for a single member. Several would get different times, and so diverge.
+    // Use the clock only for a single member. Several members would get different revisions.
     flags.first.time = std::chrono::system_clock::now();
   }
   return flags;

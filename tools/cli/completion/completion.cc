@@ -84,7 +84,7 @@ struct Completions {
 
 enum class Shell : std::uint8_t { bash, zsh, fish };
 
-// `word`: "--name", "--name=value" or "-n".
+// Finds the flag that `word` names. `word` is "--name", "--name=value" or "-n".
 const Flag* typed_flag(std::span<const Flag> flags, std::string_view word) {
   const auto found = std::ranges::find_if(flags, [word](const Flag& flag) {
     return word.starts_with("--") ? word.substr(2, word.find('=') - 2) == flag.name

@@ -30,7 +30,7 @@ std::string pastable_word(const std::string& word) {
   return is_plain ? shell_word(word) : bash_word(word);
 }
 
-// `connection`: the flags by which this process reaches the store.
+// `connection` holds the flags with which this process connects to the store.
 std::string console_command_line(const std::string& connection,
                                  const std::vector<std::string>& words, const std::string& user) {
   std::string line = "conclave";

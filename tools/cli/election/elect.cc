@@ -35,9 +35,9 @@
 namespace conclave::cli {
 namespace {
 
-// The follow hook of a folder may have to copy a whole database.
+// The follow hook from a --hooks folder may have to copy a whole database.
 constexpr std::chrono::hours kFollowTimeoutOfFolder(24);
-// A short TTL is meant to detect dead hosts. It must not make a busy database fail its check.
+// This timeout is independent of the TTL, so that a short TTL does not fail a busy database.
 constexpr std::chrono::milliseconds kCheckTimeoutOfDatabase(7500);
 
 // The flags of `elect`, except for those that supervisor_options() reads.
@@ -97,7 +97,7 @@ Result<Hooks> hooks_of(const Arguments& arguments) {
   return hooks;
 }
 
-// Refuses a check's flags if there is no check, as the user would believe the service is checked.
+// Refuses --check-* flags without a check, as the user would believe that the service is checked.
 Result<void> refuse_unused_check_flags(const Arguments& arguments, const Hooks& hooks) {
   if (arguments.has(kCheckFlag) || hooks.folders.first_with("check") != nullptr) return {};
   for (const Flag& flag : kCheckFlags) {
@@ -276,8 +276,8 @@ Standing standing_of(const ElectionStatus& status, const Leader& first) {
 int listen_to_election(Client& client, const ElectFlags& flags) {
   if (!flags.printing) return fail(flags.printing.error());
   const bool simple = flags.printing->format == Format::simple;
-  // The observer would wait for ever for an unreachable store. This read comes first, so that a
-  // wrong endpoint gives an error.
+  // Read once first, so that a wrong endpoint gives an error. The observer would wait for ever for
+  // an unreachable store.
   if (const auto reached = Election::leader(client, flags.name); !reached)
     return fail(reached.error());
   Observer observer = Election::observe(client, flags.name);
@@ -487,7 +487,7 @@ Result<ElectAction> elect_action_of(const Arguments& arguments) {
   ElectAction found;
   for (const ElectAction& action : kElectActions) {
     if (!arguments.is_in_effect(action.flag)) continue;
-    // --listen prints the leader too, so the two flags together have one meaning.
+    // --listen already prints the leader, so --leader does not conflict with it.
     if (found.flag == kElectListenFlag && action.flag == kLeaderFlag) continue;
     if (found.run != nullptr) {
       return usage_error(

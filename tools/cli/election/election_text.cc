@@ -163,7 +163,7 @@ std::string election_table(const ElectionStatus& status) {
   all.append_range(status.absent);
   if (all.empty())
     return name_text(status.name) + " has no candidates.\n" + closing_remarks(status);
-  // Unlike the order of the queue, this order stays the same after a failover.
+  // Sort by value, so that the rows keep their order after a failover.
   std::ranges::stable_sort(all, {}, [](const auto& one) { return one.contender.value; });
   std::set<std::string> facts;
   std::string unit;  // a stopped candidate, or one of an earlier release, reports none

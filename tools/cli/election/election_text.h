@@ -10,7 +10,7 @@ namespace conclave::cli {
 
 // Formats the candidates like queue_text(), and appends each candidate's host and priority.
 std::string election_text(const ElectionStatus& status);
-// The same for people: one row for each candidate, and below the rows whatever is wrong.
+// Formats a table for people, with one row per candidate and any problems below the rows.
 std::string election_table(const ElectionStatus& status);
 Json election_json(const ElectionStatus& status);
 

@@ -45,8 +45,8 @@ struct LockFlags {
   std::chrono::milliseconds request_timeout{};
 };
 
-// flock's users write a script, or the descriptor of a file or directory, in the place of NAME. An
-// inherited pipe or socket, as under make or systemd, does not make its number such a descriptor.
+// Detects a NAME that a user of flock meant as a script, or as the descriptor of a file or a
+// directory. The number of an inherited pipe or socket, as under make or systemd, does not count.
 bool is_script_or_descriptor(const std::string& name) {
   if (parse_integer<int>(name).value_or(0) <= 2) return name.starts_with("./");
   std::error_code ignored;
@@ -121,7 +121,7 @@ int take_lock(const Arguments& arguments, const LockFlags& flags) {
   }
   const auto printing = print_options(arguments);
   if (!printing) return fail(printing.error());
-  // The simple format has only the key; the others have the store's whole record of it.
+  // The simple format prints only the key. The other formats also print its value and revisions.
   const auto print_key = [&](Client& client, const std::string& key) {
     if (printing->format == Format::simple) return print(key + "\n");
     const auto reply = read_key(client, key);
@@ -169,7 +169,7 @@ int use_token(Client& client, const LockFlags& flags) {
   return fail(error);
 }
 
-// Also serves `unlock`.
+// Implements both `lock` and `unlock`.
 int run_lock(const Arguments& arguments) {
   using enum LockFlags::Action;
   const auto flags = lock_flags(arguments);

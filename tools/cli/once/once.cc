@@ -38,7 +38,8 @@ Result<OnceOptions> once_options(const Arguments& arguments, const std::string& 
   OnceOptions options{.every = arguments.get(kEveryFlag),
                       .standby = arguments.get(kStandbyFlag),
                       .label = label.empty() ? arguments.command.front() : label,
-                      // Take the time now, so that waiting out an outage keeps the same period.
+                      // Take the time now, so that an outage cannot move this run into a later
+                      // period.
                       .asked_at = std::chrono::system_clock::now(),
                       .command_digest = command_digest(arguments.command, label)};
   if (arguments.has(kAttemptsFlag)) {

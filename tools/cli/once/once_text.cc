@@ -23,7 +23,7 @@ Json run_json(const JobRun& run) {
   const bool ended = run.state == JobRun::State::succeeded || run.state == JobRun::State::failed;
   if (ended) out.add("status", run.status);
   out.add("began_ms", run.info.since_ms);
-  // The end of a run that has died is not known.
+  // The duration of a run whose process has died is unknown.
   if (run.state != JobRun::State::died) out.add("duration_ms", run.duration.count());
   if (run.left_out > 0) out.add("left_out", run.left_out);
   if (!run.terminated.empty()) out.add("terminated", run.terminated);

@@ -21,7 +21,7 @@ constexpr TextFlag kRegisterZoneFlag{"zone", ValueKind::key_part};
 constexpr TextFlag kRegisterVersionFlag{"version"};
 constexpr DurationFlag kRegisterDrainFlag{"drain"};
 
-// The errors of OtherForms::check() name its fields, and not the user's flags.
+// Validates the flags here, because errors of OtherForms::check() would name fields, not flags.
 Result<void> check_forms(const OtherForms& forms) {
   if (!forms.go_naming_prefix.empty()) {
     if (auto good = session::check_part("--go-naming", forms.go_naming_prefix); !good) return good;

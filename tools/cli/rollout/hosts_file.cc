@@ -31,7 +31,7 @@ namespace {
 constexpr std::string_view kHostHeadings[] = {"host", "hosts", "hostname", "hostnames", "hostid"};
 constexpr std::string_view kZoneHeadings[] = {"zone", "zones", "zonename", "az",
                                               "availabilityzone"};
-// A first row that has one of these cells is a header that lacks the column host.
+// If the first row has one of these cells but no column `host`, it is a faulty header.
 constexpr std::string_view kOtherHeadings[] = {"name", "id",   "server", "node", "machine",
                                                "fqdn", "zone", "host",   "hosts"};
 constexpr std::string_view kListSeparators = ",;\t ";
@@ -118,7 +118,7 @@ std::optional<HostCells> take_hosts_row(std::string_view& text, const HostsLayou
     std::optional<std::string> cell = text.front() == '"' ? take_quoted_cell(text) : "";
     if (!cell) return std::nullopt;
     std::string_view plain = text.substr(0, text.find_first_of(ends));
-    // A table may have a cell such as "Rack #5", so its comments follow the last column, as " # ".
+    // A table may have a cell such as "Rack #5". So only " # " in the last column starts a comment.
     const std::size_t comment =
         cells.size() + 1 < layout.header.size() ? std::string_view::npos : plain.find(" # ");
     plain = plain.substr(0, comment);
@@ -131,7 +131,7 @@ std::optional<HostCells> take_hosts_row(std::string_view& text, const HostsLayou
   }
   take_until(text, '\n');
   while (!cells.empty() && cells.back().empty()) cells.pop_back();
-  // A spreadsheet quotes a comment that has a comma, and may name its separator in a first line.
+  // A spreadsheet quotes comments that contain a comma, and may write a first line "sep=;".
   if (!cells.empty() && (cells[0].starts_with('#') || cells[0].starts_with("sep="))) cells.clear();
   return cells;
 }
@@ -153,7 +153,7 @@ Result<HostsLayout> take_hosts_header(std::string_view& text) {
   std::string_view rest = text;
   for (std::size_t number = 1; !rest.empty(); ++number) {
     const std::string_view line = take_until(rest, '\n');
-    // An inventory's variable, such as roles=db,host, must not pass for a heading.
+    // Do not mistake an inventory's variable, such as roles=db,host, for a header.
     const bool may_be_header = lower_cased(line).contains("host") && !line.contains('=');
     for (const std::string_view separators : {",", ";", "\t", kListSeparators.data()}) {
       if (!may_be_header) break;
@@ -209,7 +209,7 @@ Result<HostsFile::Host, std::string> host_in_row(const HostCells& cells,
         "this line has more than a host and a zone; write one host on each line, begin a title "
         "with #, or add a header that names the columns host and zone");
   }
-  // If blanks separate the columns, an empty cell leaves no trace, and the next cells move left.
+  // If blanks separate the columns, an empty cell is invisible, and later cells shift left.
   const bool may_have_moved = layout.separators == kListSeparators && cells.size() > 1;
   if (has_header && cells.size() != layout.header.size() &&
       (may_have_moved || cells.size() > layout.header.size())) {
@@ -230,7 +230,7 @@ Result<HostsFile::Host, std::string> host_in_row(const HostCells& cells,
       host.id.starts_with('-') || !invisible_character_in(host.id).empty()) {
     return shown_cell(host.id) + " is not the name of one host; list only hosts, one on each line";
   }
-  // --id takes any text, but only a header shows that root@web1 or web1:22 is meant as an id.
+  // --id takes any text, but without a header, root@web1 or web1:22 is probably a mistake.
   if (!has_header && !is_alphanumeric_or(host.id, "._-") && !is_bindable_host(host.id)) {
     return shown_cell(host.id) + " is no host name; if it is a host's --id, add the header host";
   }
@@ -238,7 +238,7 @@ Result<HostsFile::Host, std::string> host_in_row(const HostCells& cells,
 }
 
 // Returns a zone's letters and numbers, so that "rack-1", "Rack 1" and "RACK_01" are equal. With
-// `hides_accents`, all accented letters are equal too, whether the accent is a character or not.
+// `hides_accents`, all accented letters are equal too, even if the accent is a combining character.
 std::wstring zone_without_spelling(const std::string& zone, bool hides_accents) {
   static const locale_t unicode = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
   static const locale_t locale = unicode ? unicode : ::newlocale(LC_CTYPE_MASK, "C", nullptr);
@@ -249,7 +249,7 @@ std::wstring zone_without_spelling(const std::string& zone, bool hides_accents) 
     if (is_accent && !plain.empty()) plain.pop_back();
     if (is_accent || (hides_accents && c >= 0xc0 && c < 0x250)) c = 0xe9;
     const bool is_digit = c >= '0' && c <= '9';
-    // The mark keeps "1-11" apart from "11-1".
+    // A dash before each number distinguishes "1-11" from "11-1".
     if (!std::exchange(is_in_number, is_digit) && is_digit) plain += '-';
     if ((::iswpunct_l(c, locale) != 0 && c != '+') || ::iswspace_l(c, locale) != 0) continue;
     if (c != '0' || !plain.ends_with('-')) plain += static_cast<wchar_t>(::towlower_l(c, locale));
@@ -259,7 +259,7 @@ std::wstring zone_without_spelling(const std::string& zone, bool hides_accents) 
 
 // Two spellings of one zone would let two of its hosts upgrade at once under --zone-limit 1.
 Result<void> check_zones(const HostsFile& file, const std::vector<std::size_t>& lines) {
-  // In UTF-8, the usual separate accents, which macOS writes, begin with this byte.
+  // In UTF-8, the usual combining accents, which macOS writes, begin with this byte.
   const bool has_accents = std::ranges::any_of(
       file.hosts, [](const HostsFile::Host& host) { return host.zone.contains('\xcc'); });
   std::map<std::wstring, std::size_t> first_hosts;
@@ -300,8 +300,8 @@ Result<void> check_unnamed_column(HostsFile& file, const std::vector<std::size_t
   return {};
 }
 
-// A table may name a zone only in its first row. That is likely if no zone repeats and several
-// hosts lack one, unless those come last, as hosts that give their own --zone often do.
+// A table may name each zone only in the zone's first row. Suspect this if no zone repeats and
+// several hosts have no zone. Only warn if these hosts come last: they may pass their own --zone.
 void judge_empty_cell(HostsFile& file, const std::string& remark) {
   const auto has_zone = [](const HostsFile::Host& host) { return !host.zone.empty(); };
   std::multiset<std::string_view> zones;
@@ -313,8 +313,8 @@ void judge_empty_cell(HostsFile& file, const std::string& remark) {
   (repeats || empty == 1 || come_last ? file.warning : file.doubt_about_zones) = remark;
 }
 
-// Returns a warning for the first row that is unlike the others, because a title, a header with
-// other names or a total would be read as a host, and a second host in a row as a zone.
+// Returns a warning for the first row that is unlike the others. A title, an unknown header or a
+// total would be misread as a host. A second host in a row would be misread as a zone.
 std::string warning_about_odd_row(const std::vector<HostsFile::Host>& hosts,
                                   const std::vector<std::size_t>& lines, bool has_header) {
   const auto stem = [](const std::string& id) {

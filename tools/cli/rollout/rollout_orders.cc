@@ -58,7 +58,7 @@ void warn_operator(const std::string& text) {
   if (!text.empty()) say("warning: " + printable(text));
 }
 
-// Every other host would wait for ever for a canary that cannot run.
+// Refuses a canary that cannot run, because all other hosts would wait for it for ever.
 Result<void> check_canaries_can_run(const RolloutState& before, const RolloutPlan& plan,
                                     bool are_named) {
   const bool is_new = before.plan.version != plan.version;
@@ -99,7 +99,7 @@ Result<void> check_minimums(Store& store, const RolloutPlan& before, const Rollo
   return {};
 }
 
-// Refuses a safeguard that cannot work as it was typed.
+// Refuses a safety flag that cannot work with the given value.
 Result<void> check_safeguards(Store& store, const RolloutState& before, const RolloutPlan& plan,
                               const OrderFlags& flags) {
   const RolloutPlan named = flags.settings.named();
@@ -152,8 +152,8 @@ int run_order(const Arguments& arguments, OrderKind kind) {
   return print(rollout_text(*state));
 }
 
-// A retired host counts towards --fleet, which may not include a host seen only by earlier
-// versions. If the rollout is unreadable, returns true, so that the command reports the error.
+// A retired host counts towards --fleet, but --fleet may exclude a host that only earlier versions
+// knew. If the rollout is unreadable, returns true, so that the command reports the error.
 bool should_retire(Store& store, const std::string& name, const std::string& text) {
   const Result<std::string> found = rollout::find_host_of(store, name, text);
   if (!found) return found.error().code != Errc::not_found;

@@ -175,7 +175,7 @@ int run_rollout_wait(const Arguments& arguments) {
       return fail({Errc::refused, state.name + " has given up " + *version + " for another plan"});
     }
     version = state.plan.version;
-    // No other process may have seen the deadline pass, so store the failure.
+    // Store the failure, because no other process may have noticed the missed deadline.
     if (std::ranges::contains(state.hosts, RolloutHost::State::overdue, &RolloutHost::state)) {
       static_cast<void>(rollout.count_overdue());
     }
@@ -184,7 +184,7 @@ int run_rollout_wait(const Arguments& arguments) {
       const std::string due = state.running + state.waiting == 0 ? due_hosts_text(state) : "";
       if (!due.empty() && std::exchange(told, due) != due) say("waiting for " + state.name + due);
       tell_findings(state, told_findings);
-      // If the last hosts have vanished, nobody else is left to free their permits.
+      // Free overdue permits here, because no host may be left to free them.
       if (state.plan.release_overdue && state.running > 0)
         static_cast<void>(rollout.count_overdue());
       if (!state.plan.is_standing() && state.plan.fleet > 0) return std::nullopt;

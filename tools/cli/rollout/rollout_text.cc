@@ -270,7 +270,7 @@ std::string due_hosts_text(const RolloutState& state) {
         .append(some_host_names(std::move(ids)));
   }
   text = printable(text);
-  // Each of these hosts has a line of its own, because its reason may end with a command.
+  // Print each held or blocked host on its own line, because its reason may end with a command.
   std::size_t kept_back = 0;
   for (const RolloutHost& host : state.hosts) {
     if (host.state != RolloutHost::State::due || (!host.held && host.activity.empty())) continue;

@@ -41,7 +41,7 @@ Result<CheckpointOptions> checkpoint_options(const Arguments& arguments) {
   CheckpointOptions options{.file = process_variable(runner::kCheckpointFileVariable).value_or(""),
                             .timeout = arguments.get(kCommandTimeoutFlag)};
   if (runner::is_rollout_checkpoint(options.file)) return options;
-  // A task worker clears this variable. If it is set, a semaphore inside the task has set it.
+  // A task worker clears this variable, so it is set only under a semaphore inside the task.
   if (process_variable(runner::kRunIdVariable).value_or("").empty()) {
     options.task_token = process_variable(runner::kTaskTokenVariable).value_or("");
     if (!options.task_token.empty()) return options;
@@ -107,7 +107,7 @@ Result<void> put_checkpoint(const Arguments& arguments, const CheckpointOptions&
   }
   Result<void> written = runner::write_checkpoint_file(options.file, bytes);
   if (!written || options.run.guards.empty()) return written;
-  // The runner copies the file to the store within seconds, but a reboot may come first.
+  // Write to the store now. The runner would copy the file soon, but a reboot may come first.
   if (auto client = connect(arguments, process_variable(kPermitNamespaceVariable))) {
     Txn txn;
     txn.compares.push_back(exists(options.run.guards.front().key()));

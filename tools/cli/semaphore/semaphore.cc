@@ -72,7 +72,7 @@ int show_semaphore(Store& store, const std::string& name, bool json) {
 // Changes the given fields of the limit. Creates the semaphore if it does not exist.
 int set_limit(Store& store, const std::string& name, const runner::LimitFields& fields) {
   const auto state = Semaphore::status(store, name);
-  // refused: the stored limit cannot be read, so it is replaced as a whole.
+  // `refused` means that the stored limit cannot be decoded, so replace the whole limit.
   const bool anew =
       !state && (state.error().code == Errc::not_found || state.error().code == Errc::refused);
   if (!state && !anew) return fail(of_store(state.error()));

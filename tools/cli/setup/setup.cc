@@ -43,7 +43,7 @@ Result<void> issue_client(setup::IssuingOptions options, const Arguments& argume
     return permissions_for(lines, key_namespace).value();
   };
   if (arguments.has(kNamespaceFlag)) options.key_namespace = arguments.get(kNamespaceFlag);
-  // Only the flag moves a client. CONCLAVE_NAMESPACE may be set for the administrator's own work.
+  // Only --namespace changes a client's namespace. The variable may be meant for the administrator.
   options.changes_namespace = arguments.origin(kNamespaceFlag) == dashed(kNamespaceFlag);
   options.enables_authentication = arguments.get(kEnableAuthFlag);
   options.is_crl_installed = arguments.get(kCrlInstalledFlag);
@@ -93,7 +93,7 @@ int run_setup(const Arguments& arguments) {
 }
 
 int run_install(const Arguments& arguments) {
-  // gRPC would log a failed handshake, whose cause our own message names.
+  // Turn off gRPC's log of failed handshakes, because our own message names the cause.
   ::setenv("GRPC_VERBOSITY", "NONE", 0);  // NOLINT(concurrency-mt-unsafe): one thread yet
   const Result<void> done = setup::install({.bundle_path = arguments.operands.front(),
                                             .root = arguments.get(kRootFlag),

@@ -36,7 +36,7 @@ Result<console::ProblemId> problem_named(std::vector<std::string> operands) {
                      printable(operands[0]));
 }
 
-// Says what the user could have typed: the problems of the named item, or else those of all items.
+// Lists the problems that the user could have meant: the named item's, or else all problems.
 std::string problem_choices(const console::Model& model, const console::ProblemId& typed) {
   constexpr std::size_t kChoicesMax = 20;
   std::vector<std::string> all;
@@ -55,7 +55,7 @@ std::string problem_choices(const console::Model& model, const console::ProblemI
   return "conclave status with the same user and flags shows no problem that can be silenced";
 }
 
-// USER@HOST, with the user's name in the cluster, or else on this host.
+// Returns USER@HOST. USER is the login in the cluster, or else the local user name.
 std::string silence_author(const Client& client) {
   std::string user = console::user_name_of(client);
   if (user.empty()) {

@@ -167,7 +167,7 @@ StatusPart attention_part(const Model& model, std::int64_t now_ms) {
   return part;
 }
 
-// The command that silences the first problem which this user may silence. Empty: there is none.
+// Returns a command that silences the first problem which this user may silence, or "".
 std::string silence_hint(const Model& model, const console::Names& expected) {
   std::vector<console::ProblemId> ids;
   for (const Finding& one : model.cache.findings()) {
@@ -213,8 +213,8 @@ StatusPart section_part(const Model& model, Section section, std::int64_t now_ms
   return part;
 }
 
-// Distributes the screen's `lines` among the parts. The problems, at the top of parts[1], come
-// first. The rest is dealt round-robin, with a double share for the members and the notes.
+// Distributes the screen's `lines` among the parts. The problems, at the top of parts[1], are
+// served first. Other lines are given out round-robin, with twice as many for members and notes.
 void share_lines(std::vector<StatusPart>& parts, std::size_t problems, std::size_t lines) {
   constexpr std::size_t kLeastHeadings = 3;
   std::size_t used = 0;
@@ -339,7 +339,7 @@ std::string status_output(const StatusFlags& flags, const console::Model& model,
 int print_status_changes(const StatusFlags& flags, Client& client, const std::stop_token& stop) {
   std::string shown;
   const auto format = [&](const console::Model& model) -> std::string {
-    // Only a terminal is updated when just the ages change. Passing the time 0 freezes the ages.
+    // Compare with the time set to 0, so that a mere change of ages updates only a terminal.
     const std::int64_t now_ms = session::wall_clock_ms();
     std::string text = status_output(flags, model, flags.redraws ? now_ms : 0);
     if (text == shown) return "";

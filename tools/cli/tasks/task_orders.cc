@@ -20,7 +20,7 @@ constexpr TextFlag kTaskStateFlag{"state", ValueKind::word};
 constexpr BooleanFlag kAllTasksFlag{"all"};
 constexpr BooleanFlag kWholeQueueFlag{"queue"};
 
-// Finished tasks have left the queue, so this word is no TaskState.
+// Finished tasks are removed from the queue, so TaskState has no value for "done".
 constexpr const char* kDoneState = "done";
 
 // `choices` are the words that the verb takes. Errors: invalid_argument.
@@ -136,7 +136,7 @@ int print_task_count(const char* verb, const Result<std::int64_t>& count) {
   return count ? print(verb + counted_tasks(*count) + "\n") : fail(count.error());
 }
 
-// Runs `order` for each id operand. A missing task, or one in the wrong state, does not stop it.
+// Runs `order` for each id operand. Continues if a task is missing or in the wrong state.
 int order_each_task(const Arguments& arguments, const char* verb,
                     const std::function<Result<void>(const std::string&)>& order) {
   std::int64_t count = 0;
@@ -189,7 +189,7 @@ int run_tasks_resume(const Arguments& arguments) {
 }
 
 int run_tasks_limit(const Arguments& arguments) {
-  // A limit of 0 could be taken for a pause, so "none" has its own word.
+  // "No limit" is written as "none", because users could mistake a limit of 0 for a pause.
   const std::string& word = arguments.operands.at(1);
   const std::int64_t limit = parse_number(word).value_or(0);
   if (limit < 1 && word != "none")

@@ -144,7 +144,7 @@ class BatchDisplay {
       say(printable(name_ + " " + summarize(name_, {status}).findings.front().text));
       return static_cast<int>(ExitStatus::failed);
     }
-    // Report an obstacle only on the third reading, since workers may still be starting.
+    // Report a stuck queue only on the third reading, because workers may still be starting.
     const std::string obstacle = status.paused                            ? "is paused"
                                  : TaskQueueRecord{status}.lacks_worker() ? "has no worker"
                                                                           : "";

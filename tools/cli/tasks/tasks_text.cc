@@ -74,7 +74,7 @@ std::string doubt_about_task(std::string_view line, std::string_view id, bool is
   if (const auto plain = warning_about(ValueKind::exclusive_name, id, "the id"); !plain)
     return plain.error().message;
   if (id.contains("\u00a0")) return "the id has a no-break space (U+00A0)";
-  // A tab directly after the id only announces an empty payload, and changes nothing.
+  // A tab directly after the id is harmless, because it only gives an empty payload.
   if (line.size() > id.size() + 1 && line.ends_with('\t'))
     return "the line ends in a tab, which would become part of the payload; remove it";
   const std::string_view last_cell = line.substr(line.rfind('\t') + 1);

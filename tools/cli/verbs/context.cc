@@ -68,7 +68,7 @@ bool points_to_wrong_store(const Error& error) {
 
 void note_failed_request(const Error& error) {
   if (points_to_wrong_store(error)) advice().may_be_wrong_store = true;
-  // A recipe may already have printed its only line about this request, so add the advice now.
+  // A recipe may have printed its error already, and will not repeat it, so print the advice now.
   const std::string more = advice().has_said_line ? take_explanation("") : "";
   if (!more.empty()) remark(more);
   const std::lock_guard lock(advice().mutex);
@@ -146,7 +146,7 @@ void comment_on_connecting(const Arguments& arguments) {
   if (arguments.takes(kQuietFlag) && arguments.get(kQuietFlag)) return;
   advice().unreachable_notice = std::make_shared<runner::UnreachableNotice>(
       arguments.get(kEndpointsFlag), [](const std::string& line) {
-        // If the verb has already printed a line while unconnected, that line reported the outage.
+        // Skip the notice if the verb has already printed a line, which reported the outage.
         if (!advice().has_said_line) try_to_tell("conclave: " + line);
       });
 }
@@ -198,7 +198,7 @@ std::string as_screen(std::string text) {
   const std::optional<std::size_t> rows = terminal_rows();
   if (!rows) return text;
   const auto lines = static_cast<std::size_t>(std::ranges::count(text, '\n'));
-  // The last row is for the cursor.
+  // Leave the last row free for the cursor.
   if (*rows >= 3 && lines >= *rows) {
     std::size_t end = 0;
     for (std::size_t line = 2; line < *rows; ++line) end = text.find('\n', end) + 1;
@@ -269,7 +269,7 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
   advice().has_said_line = false;
   if (const auto notice = advice().unreachable_notice) {
     options.on_event = [notice](const ClientEvent& event) { notice->observe(event); };
-    // Other verbs may run a check or a hook first, so their timer starts at their first failure.
+    // Other verbs may run a check or a hook first, so time their notice from the first failure.
     const std::string_view verb = arguments.verb->name;
     if (verb == "lock" || verb == "semaphore" || verb == "once") notice->start_timer();
   }

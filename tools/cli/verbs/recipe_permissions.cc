@@ -25,7 +25,7 @@ namespace {
 
 using setup::Permission;
 
-// Stands for an operand that a line of --for leaves out.
+// A placeholder for an operand that is omitted from a command line given with --for.
 constexpr char kOmittedOperand[] = "OMITTED:1";
 
 // Collects the permissions that one command needs.
@@ -72,7 +72,7 @@ void needs_of_lock(Needs& needs) {
   for (const std::string& other : needs.command.list(kAlsoFlag)) needs.item(other, true);
 }
 
-// An observer must see who is promoted, but not the roster, which has the failsafe mode's secret.
+// An observer may read who is promoted, but not the peer list, which holds the failsafe secret.
 void needs_of_election(Needs& needs) {
   if (needs.has(kLeaderFlag) || needs.has(kElectListenFlag)) {
     const election::Keys keys(needs.name());
@@ -226,7 +226,7 @@ Result<std::vector<Permission>> permissions_of_line(const std::string& line,
   Needs needs{*command};
   row->collect(needs);
   if (needs.lacks_name) return usage_error("it needs the name of what it works on");
-  // The keys of the lock "+elect" would be those of all elections.
+  // Detect reserved names. A lock called "+elect" would get permission for all elections' keys.
   const auto is_foreign = [](const Permission& permission) {
     return permission.key.starts_with('+');
   };
@@ -323,7 +323,7 @@ Error with_needed_permissions(const etcdserverpb::TxnRequest& txn, const std::st
     add_permission(permissions, {true, writes, range.key(), range.range_end()});
   };
   for (const auto& compare : txn.compare()) add(compare, false);
-  // The store checks both branches before it knows which one runs.
+  // The store checks the permissions for both branches, whichever branch runs.
   for (const auto* branch : {&txn.success(), &txn.failure()}) {
     for (const auto& step : *branch) {
       if (step.has_request_put())

@@ -221,8 +221,8 @@ Result<std::vector<Compare>> guard_of(const Action& action) {
     guard.push_back(is_about_turn(action) ? created_at(keys[i], action.seen[i])
                                           : modified_at(keys[i], action.seen[i]));
   }
-  // The page can only have shown an item whose first key existed. `clear` checks the second key,
-  // because an override may outlive its instance.
+  // The page can have shown the item only if the item's first key existed. For `clear`, check the
+  // second key (the override), because an override may outlive its instance.
   if (action.seen.at(action.kind == ActionKind::clear ? 1 : 0) <= 0) return unguarded;
   return guard;
 }

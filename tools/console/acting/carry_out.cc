@@ -50,7 +50,7 @@ class GuardedStore final : public PartialStore {
 
   void txn(Txn txn, Instant deadline, Done<TxnResult> done) override {
     if (is_read_only(txn)) return store_.txn(std::move(txn), deadline, std::move(done));
-    // Only the success branch is guarded. Nesting is no option: a full etcd overlooks nested puts.
+    // Only the success branch can be guarded. Avoid nesting: a full etcd lets nested puts through.
     if (!is_read_only(Txn{.failure = txn.failure})) return refuse(std::move(done));
     for (const Compare& compare : *guard_) {
       txn.compares.push_back(compare);
@@ -222,7 +222,7 @@ Result<void> carry_out(Store& store, const Action& action, std::string& warning,
   if (!guard) return guard.error();
   // Check the guard first, because a recipe that finds nothing to write would never evaluate it.
   if (Result<void> holds = check_guard(store, *guard); !holds) return holds;
-  // A break has its own guard, and must not fail if the holder leaves between its writes.
+  // Breaking a lock has its own guard, and must not fail if the holder leaves between the writes.
   if (action.kind == Action::Kind::break_lock) return call_recipe(store, action, warning, stop);
   const auto guarded = std::make_shared<GuardedStore>(store, *guard);
   Result<void> done = call_recipe(*guarded, action, warning, stop);

@@ -6,7 +6,7 @@
 
 #include "conclave/registry/host_override.h"
 
-// The rules that `conclave override` and the console share. The functions block.
+// These blocking functions are shared by `conclave override` and the console.
 namespace conclave::console {
 
 struct HostTarget {
@@ -14,15 +14,15 @@ struct HostTarget {
   std::vector<InstanceName> instances{};
 };
 // Finds the instances that `host` selects. An instance address selects only the instances at that
-// address. A host's name or other address selects all of them. An unknown host selects none.
+// address. A host's name or other address selects all its instances. An unknown host selects none.
 Result<HostTarget> find_target(Store& store, const std::string& host);
 
 // Calls decide_host() or, without `decided`, undecide_host(). not_found: there is nothing to do.
 Result<std::vector<InstanceName>> override_host(Store& store, const HostTarget& target,
                                                 const std::optional<InstanceOverride>& decided);
-// Fails if the host leads an election. A drain skips leaders, so the host is not safe to stop.
+// Fails if the host leads an election. A drain skips leaders, so stopping the host is unsafe.
 Result<void> check_no_leader(Store& store, const HostTarget& target);
-// Calls Registry::undecide(). With `weight`, it leaves an override that has only that weight.
+// Removes the instance's override. If `weight` is set, an override with only that weight remains.
 Result<void> clear_override(Store& store, const InstanceName& name, std::optional<int64_t> weight);
 // Returns a warning for each rollout drain that is affected by clearing the target's overrides.
 std::vector<std::string> rollout_warnings(Store& store, const HostTarget& target);

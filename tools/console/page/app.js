@@ -52,7 +52,7 @@ function navigate() {
   redraw();
   if (!isNew) return;
   scrollTo(0, 0);
-  // The link that had the focus may be gone.
+  // Restore the keyboard focus if the focused link has been removed.
   if (document.activeElement === document.body) document.querySelector("main")?.focus({ preventScroll: true });
 }
 

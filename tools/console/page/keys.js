@@ -6,7 +6,7 @@ import { advisedCommand, empty, facts, heading, more, searchBox } from "./parts.
 import { here, state } from "./state.js";
 import { bytes, capital, counted, number, shellWord } from "./text.js";
 
-// Values are not part of the live page. They are fetched for one key, again whenever it changes.
+// The polled page has no values. The chosen key's value is fetched separately whenever it changes.
 const nothing = () => ({ key: "", revision: "", error: "", isBusy: false, picked: "", end: "", next: "",
   /** @type {Version[]} */ versions: [] });
 let history = nothing();

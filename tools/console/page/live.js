@@ -3,7 +3,7 @@
 import { remembered, state } from "./state.js";
 
 const session = remembered("session");
-// A page is answered after 5 s at the latest, and a hand-over after 20 s.
+// Request timeouts. The console responds to a poll within 5 s, and to a hand-over within 20 s.
 const SILENCE_MS = 15000;
 const CALL_MS = 40000;
 const RETRY_MS = 1000;

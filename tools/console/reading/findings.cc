@@ -168,7 +168,7 @@ std::vector<Finding> findings_of(const StoreState& state) {
     }
   }
   for (const auto& [name, text] : state.bridges.stuck) {
-    // The report names the host and the file before its colon, and the changing cause after it.
+    // The text before the colon names the host and the file. The cause after the colon may change.
     const std::string gateway = text.substr(0, text.find(": "));
     add(Section::services, name,
         {true,

@@ -74,7 +74,7 @@ std::vector<KnownHost> hosts_of(const Model& model) {
 
 std::vector<std::vector<const Finding*>> problems_of(const Model& model,
                                                      const std::vector<KnownHost>& hosts) {
-  // A problem names a record's id, alone or as in "the data of ID".
+  // A problem's subject is a record's id, either alone or in a phrase such as "the data of ID".
   std::map<std::pair<Section, std::string_view>, std::multimap<std::string_view, const Finding*>>
       named;
   for (const Finding& one : model.cache.findings()) {

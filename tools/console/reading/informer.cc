@@ -28,7 +28,7 @@ constexpr milliseconds kSleepMax(6'000);
 constexpr milliseconds kClockInterval(100);
 constexpr milliseconds kLeastPause(20);
 constexpr milliseconds kPauseBetweenLoads(500);
-// etcd logs each attempt to find out that authentication is still on.
+// Poll rarely while a login is needed, because etcd logs each failed attempt.
 constexpr milliseconds kPauseWhileLockedOut(15'000);
 constexpr std::chrono::minutes kNamesKept(10);
 constexpr std::int64_t kNamesInPage = 5'000;
@@ -71,7 +71,7 @@ bool add_sample(Model& model, std::int64_t now_ms) {
   return true;
 }
 
-// One follower for each of several ranges, whose updates a thread takes in batches.
+// Watches several key ranges, and collects their updates for a thread to take in batches.
 class RangeFollowers {
  public:
   using Update = std::pair<std::size_t, machine::FollowUpdate>;  // with the index of its range
@@ -112,7 +112,7 @@ class RangeFollowers {
   std::list<machine::AsyncFollower> followers_;
 };
 
-// Keeps Model::names up to date while they are wanted.
+// Keeps Model::names up to date while somebody is browsing the keys.
 class NameFollower {
  public:
   NameFollower(Store& store, KeyRanges ranges) : store_(store), ranges_(std::move(ranges)) {}
@@ -348,7 +348,7 @@ void Informer::check_permissions(const std::stop_token& stop, bool is_thorough) 
     if (!open && open.error().code == Errc::permission_denied) record_error(open.error());
     return;
   }
-  // Probe the whole ranges, because a follower probes only one key of a large range.
+  // Check the permission for the whole ranges. A follower checks only one key of a large range.
   const Result<std::int64_t> probed = probe_ranges(client_, permissions->reads, {.stop = stop});
   if (!probed) return record_error(probed.error());
   if (!is_thorough) return;

@@ -17,7 +17,7 @@ namespace conclave::console {
 namespace {
 
 // Returns a later rollout that includes the host `id` and may supersede the rollout `name`, or "".
-// We cannot be sure, because only the host knows which script and check it will run.
+// The result is a guess, because only the host knows which script and check it will run.
 std::string successor_of(const KeyCache& keys, const StoreState& state, const std::string& name,
                          const std::string& id) {
   for (const auto& [other, item] : state[Section::rollouts]) {
@@ -49,8 +49,8 @@ std::string how_the_rollout_ends(const KeyCache& keys, const rollout::Drain& dra
          "repair the host and use " + advised_command("rollout retry", {drain.rollout, drain.id});
 }
 
-// Returns advice on ending a drain. Clearing the override sends requests to the failed version, so
-// it is not advised if that version has stopped the rollout or is being tried in waves.
+// Returns advice on ending a drain. Clearing the override would send requests to the failed
+// version. So do not advise that if the version has stopped the rollout, or is rolled out in waves.
 std::string how_to_end(const KeyCache& keys, const StoreState& state, const rollout::Drain& drain) {
   const std::string clear =
       "use " + advised_command("override", {}, {{"--host", drain.host}, {"--clear"}});
@@ -65,7 +65,7 @@ std::string how_to_end(const KeyCache& keys, const StoreState& state, const roll
   return formatted("{}, or {} once you have repaired the host by hand", cure, clear);
 }
 
-// The drains of one service or election whose permits are gone, or cannot be seen.
+// Collects the drains of one service or election whose rollout permits are gone or not visible.
 class UnattendedDrains {
  public:
   UnattendedDrains(const KeyCache& keys, const StoreState& state) : keys_(keys), state_(state) {}
@@ -133,7 +133,7 @@ bool lacks_instances(const KeyCache& keys, const std::string& service,
       lack += std::ranges::count_if(rollout::drains_in(kv), is_awaited);
       continue;
     }
-    // An instance behind NAT or under an alias is known only by its drain.
+    // An instance behind NAT or under an alias can be matched to the host only through its drain.
     const KeyValue& decided = keys.entry(registry::override_key(service, name->id));
     if (registry::is_instance_on(*name, kv, drain.host) ||
         std::ranges::any_of(rollout::drains_in(decided), is_of_run)) {
@@ -143,9 +143,9 @@ bool lacks_instances(const KeyCache& keys, const std::string& service,
   return lack > 0;
 }
 
-// Reports drained instances that are no longer registered, at most one per rollout. A retried host
-// waits for these instances, and only the operator knows whether they will return or had died
-// before the upgrade.
+// Reports drained instances that are no longer registered, at most one per rollout. When the host
+// is retried, it waits for these instances. Only the operator knows whether they will return, or
+// died before the upgrade.
 void find_absent_instances(const KeyCache& keys, std::set<std::string> rollouts,
                            std::vector<Finding>& found) {
   for (const KeyValue& kv : keys.below(roots::kServices)) {
@@ -190,7 +190,7 @@ std::vector<Finding> find_left_drains(const KeyCache& keys, const StoreState& st
   std::set<std::string> troubled;
   for (const auto& [name, item] : state[Section::rollouts]) {
     if (std::ranges::any_of(item.findings, &summary::Finding::is_problem)) troubled.insert(name);
-    // The summary advises `retry`, which would install the older version again.
+    // The summary advises `retry`, but after a later rollout that would install the older version.
     const std::vector<RolloutHost>& hosts = item.as<RolloutRecord>().state.hosts;
     const auto failed = std::ranges::find(hosts, RolloutHost::State::failed, &RolloutHost::state);
     const auto later = failed == hosts.end() ? "" : successor_of(keys, state, name, failed->id);

@@ -15,7 +15,7 @@ bool is_about_absence(const summary::Finding& finding) {
          finding.kind == "unreachable";
 }
 
-// Hosts before release 0.5 do not name their groups in the permit, so there the address decides.
+// Before release 0.5, a host's permit did not name its groups, so match such hosts by address.
 bool is_permit_of(const rollout::Holder& permit, const std::string& election,
                   const std::string& name, const std::string& url) {
   const std::string line = rollout::Group{.election = election}.line_of({.name = printable(name)});
@@ -23,8 +23,8 @@ bool is_permit_of(const rollout::Holder& permit, const std::string& election,
   return is_permit_at(permit, {host_in_address(url)});
 }
 
-// Returns "the rollout NAME upgrades HOST" and that host, for a candidate or, without `election`, a
-// member. An upgrade that has failed or is overdue does not explain an absence.
+// If a rollout is upgrading a candidate's host, returns the host and "the rollout NAME upgrades
+// HOST". Without `election`, looks for a member. Failed and overdue upgrades do not count.
 std::pair<std::string, const RolloutHost*> upgrade_of(const KeyCache& keys, const StoreState& state,
                                                       const std::string& election,
                                                       const std::string& who,

@@ -19,7 +19,7 @@ summary::Extent counted(const std::vector<std::string>& subjects) {
 }
 
 std::optional<std::string> first_uncovered(const Finding& finding, const Silence& silence) {
-  // A silence written by release 0.9 has subjects, but no extent.
+  // Release 0.9 wrote silences with `subjects`, but without `extent`.
   const bool is_former = silence.extent.empty();
   const summary::Extent accepted = is_former ? counted(silence.subjects) : silence.extent;
   const summary::Extent now = is_former ? counted(subjects_of(finding)) : extent_of(finding);

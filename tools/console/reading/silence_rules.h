@@ -13,8 +13,8 @@
 // candidate may proceed must read the recipes' own state, never the silenced findings.
 namespace conclave::console {
 
-// Returns true if the finding is a problem that can be or already is silenced. The cluster's own
-// problems cannot be silenced. Nor can an unreadable item, as that would hide its other problems.
+// Returns true if the finding is a problem that can be or already is silenced. Cluster problems
+// cannot be silenced. Neither can an unreadable item, whose other problems would be hidden.
 bool can_be_silenced(const Finding& finding);
 
 // Maps each problem that can be silenced to the sorted names of what it affects, or else to {""}.

@@ -24,7 +24,7 @@ constexpr std::int64_t kExpiryPrecisionMs = 2'000;
 
 constexpr std::int64_t kClockMarginMs = 3'600'000;
 
-// etcd restarts all leases when its Raft leader changes, so a long silence might never end there.
+// etcd restarts all leases when its Raft leader changes, so a long silence might never expire.
 bool may_restart_leases(const ClusterState& cluster) {
   return std::ranges::none_of(cluster.members, [](const MemberState& one) {
     return one.role < MemberState::Role::unreachable && !one.is_etcd;
@@ -47,8 +47,8 @@ void admit_only_queue(summary::Summary& election, const std::string& why) {
                   "may be paused, or have failing hooks; that is unknown, because " + why);
 }
 
-// A holder's key has the time when it began to wait, by the holder's clock. So we use our own clock
-// for a hold whose start we saw, and the key's time only for older holds.
+// A holder's key records when the holder began to wait, not when it got the lock. So use our own
+// clock if we saw the lock being acquired, and the key's time only for earlier holders.
 LockRecord next_lock_record(const LockRecord* before, QueueState queue,
                             std::int64_t loaded_revision, std::int64_t now_ms) {
   LockRecord lock{std::move(queue)};
@@ -253,8 +253,8 @@ bool StateCache::refresh(std::int64_t now_ms) {
     find_planned_absences(keys_, state_, now_ms, left_drains);
     state_.left_drains = std::move(left_drains);
     const std::vector<Finding> before = std::exchange(findings_, findings_of(state_));
-    // Findings cross sections: the end of a permit changes the pages of services and elections, and
-    // an override those of rollouts.
+    // A change can affect other sections. For example, a released permit changes the findings of
+    // services and elections, and an override changes the findings of rollouts.
     const auto text = [](const Finding& one) { return std::tie(one.name, one.text, one.subjects); };
     if (!std::ranges::equal(before, findings_, {}, text, text)) {
       ++generations_.at(static_cast<std::size_t>(Section::services));
@@ -270,7 +270,7 @@ std::int64_t StateCache::problems() const {
 }
 
 std::string StateCache::why_incomplete(Section section) const {
-  // The queue of an election may be anywhere, like that of a lock.
+  // The queues of locks and elections can have any key, so these sections have no root prefix.
   const bool has_root = section > Section::elections;
   return keys_.visibility.why_incomplete(has_root ? std::string(recipe_of(section).root) : "");
 }
@@ -281,7 +281,7 @@ bool StateCache::is_expected(Section section, const std::string& name) const {
   return may_be && std::ranges::contains(expected, name);
 }
 
-// Marks an item as unknown. That is a problem if the item is expected, so that monitoring fails.
+// Marks an item as unknown. If the item is expected, this is a problem, so that monitoring fails.
 void StateCache::hide(Section section, const std::string& name, const std::string& prefix) {
   touch(section);
   state_[section].erase(name);
@@ -327,7 +327,7 @@ void StateCache::decode_silences(std::int64_t now_ms) {
   }
 }
 
-// Adds what a rollout cannot learn from its own keys.
+// Adds information to a rollout's summary that is not in the rollout's own keys.
 void StateCache::complete_rollout(summary::Summary& item) {
   const RolloutState& state = item.as<RolloutRecord>().state;
   if (state.outcome != RolloutState::Outcome::under_way) return;
@@ -352,7 +352,7 @@ void StateCache::decode_queue(const std::string& name, std::int64_t now_ms) {
   const std::string prefix = session::queue_prefix(name);
   if (state_.unknown.erase({Section::elections, name}) > 0) touch(Section::elections);
   if (!keys_.visibility.shows(prefix)) {
-    // An election that has ended leaves keys behind, but no entry of a candidate.
+    // A finished election leaves some keys behind, but no status key of a candidate.
     const bool runs = !keys_.below(election::Keys(name).entries).empty();
     if (runs || is_expected(Section::elections, name)) hide(Section::elections, name, prefix);
     return;

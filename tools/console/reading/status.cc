@@ -87,7 +87,7 @@ void record_vanished(Names& names, const std::string& key) {
 Names find_vanished(Client& client, const Model& model) {
   const std::vector<Op> reads = reads_of_history(model);
   Names names;
-  // One compacted revision fails the whole request, so the last good one is found by halving.
+  // One compacted revision fails the whole request, so bisect to find the oldest readable revision.
   auto end = reads.end();
   bool is_halving = false;
   for (auto next = reads.begin(); next != end;) {

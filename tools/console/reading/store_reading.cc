@@ -53,7 +53,7 @@ class CachingStore final : public PartialStore {
       if (owner_of(kv)) cached_.values.emplace_hint(cached_.values.end(), kv.key, kv);
     }
   }
-  // Ranges that have all keys of the recipes, and no others.
+  // Returns key ranges that contain all the recipes' keys, and no other keys.
   const std::vector<KeyRange>& recipe_ranges() const { return recipe_ranges_; }
 
  private:
@@ -84,7 +84,7 @@ KeyRanges without_polled_recipes(KeyRanges ranges) {
   return ranges;
 }
 
-// The names of the recipe's items that have a key in the range. It reads one key of each.
+// Returns the names of the recipe's items that have a key in the range. Reads one key per item.
 Result<std::vector<std::string>> names_within(Client& client, std::string_view root, KeyRange range,
                                               const std::stop_token& stop) {
   std::vector<std::string> names;
@@ -165,8 +165,8 @@ Result<bool> has_few_other_keys(Client& client, const KeyRanges& ranges, std::in
   return others < limit;
 }
 
-// The keys outside the recipes' roots that look like contenders. Errors: refused: walking the
-// ranges is cheaper; those of a read.
+// Returns the keys outside the recipes' roots that look like queue keys of locks or elections.
+// Fails with `refused` if scanning the ranges would be cheaper, or with the error of a read.
 Result<std::vector<std::string>> contenders_by_lease(Client& client, const KeyRanges& ranges,
                                                      const std::stop_token& stop) {
   std::vector<std::string> found;
@@ -221,7 +221,7 @@ Result<KeyCache> read_recipe_keys_once(Client& client, const KeyRanges& ranges,
   return keys;
 }
 
-// The text before the root of a recipe in the key. Empty: the key has no such namespace.
+// Returns the key's namespace, which is the text before a recipe's root, or "" if there is none.
 std::string namespace_of(const std::string& key) {
   for (const roots::Root& root : roots::kAll) {
     if (const std::size_t at = key.find(root.prefix); at != key.npos) return key.substr(0, at);
@@ -271,7 +271,7 @@ Result<Permissions> read_permissions(Client& client, const Scope& scope,
   const Result<inspect::Grants> permissions =
       inspect::read_grants(client, merged(std::move(tried)), options);
   if (!permissions) return permissions.error();
-  // Read the silences even outside --prefixes, but only if allowed, so that no warning results.
+  // Read the silences even outside --prefixes. Skip them without permission, to avoid a warning.
   KeyRanges within = intersection(permissions->reads, silence_keys());
   within.append_range(wanted);
   within = merged(std::move(within));

@@ -59,7 +59,7 @@ std::optional<http::Response> cross_site_refusal(const AccessRules& rules,
                                           " is its own address, name it with --origin");
     }
   }
-  // Browsers leave Origin out of many requests. A link from elsewhere may open the page itself.
+  // Browsers often omit Origin, so check Sec-Fetch-Site. Other sites may link to the page itself.
   const std::string_view site = request.header("sec-fetch-site").value_or("none");
   const bool opens_page = request.method == "GET" && request.path.ends_with('/') &&
                           request.header("sec-fetch-dest") == "document";

@@ -11,7 +11,7 @@
 namespace conclave::console {
 namespace {
 
-// A grid with more cells omits the last ones, which are the hosts that are done or up.
+// The limit on a grid's cells. Hosts that are done or up come last, and are omitted first.
 constexpr std::size_t kCellsMax = 20'000;
 
 // Builds a grid, grouped by zone and sorted by id. Add the most important cells first.
@@ -22,7 +22,7 @@ class Grid {
   }
 
   Json json() {
-    // So that web-9 stands before web-10.
+    // Sort so that web-9 comes before web-10.
     std::ranges::sort(cells_, {}, [](const auto& cell) {
       const std::string_view id = std::get<1>(cell);
       return std::tuple(std::get<0>(cell), id.substr(0, id.find_first_of("0123456789")), id.size(),

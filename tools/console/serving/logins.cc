@@ -11,7 +11,7 @@
 namespace conclave::console {
 namespace {
 
-// Secrets are compared by their hashes, so that the time of a comparison tells nothing.
+// Secrets are compared by their hashes, so that timing a comparison reveals nothing about them.
 std::string hash_of_secret(std::string_view secret) {
   std::string hash(SHA256_DIGEST_LENGTH, '\0');
   SHA256(reinterpret_cast<const unsigned char*>(secret.data()), secret.size(),

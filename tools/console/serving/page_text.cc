@@ -5,7 +5,7 @@
 namespace conclave::console {
 namespace {
 
-// U+10FE80 to U+10FEFF are F4 8F, then BA or BB, then one more byte.
+// The escape characters U+10FE80 to U+10FEFF are F4 8F, then BA or BB, then one more byte.
 bool is_stand_in(std::string_view text) {
   return text.size() >= 4 && (text.starts_with("\xf4\x8f\xba") || text.starts_with("\xf4\x8f\xbb"));
 }

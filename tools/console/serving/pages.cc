@@ -220,7 +220,7 @@ Json item_json(const Model& model, Section section, const Items::value_type& ite
   }
 }
 
-// The items whose names pass the query, those with a problem first.
+// Lists the items whose names match the query. Items with a problem come first.
 Json list_page(const Model& model, const PageQuery& query) {
   const Section section = query.section;
   const Items& items = model.cache.state()[section];
@@ -299,7 +299,7 @@ Json overview_page(const Model& model, const PageQuery& query) {
     if (time_ms > 0 && revisions >= 0 && revisions < time_ms * 1'000) {
       writes = static_cast<double>(revisions * 1'000) / static_cast<double>(time_ms);
     }
-    // If no member tells its status, the revision follows only the keys that the user may read.
+    // Without a member's status, we see the revision change only for keys that the user may read.
     const bool has_status = sample.size_bytes > 0;
     before = has_status || model.permissions.reads_everything() ? &sample : nullptr;
     return Json::array({sample.time_ms, before == nullptr ? Json() : std::move(writes),
@@ -317,7 +317,7 @@ Json content_of(const Model& model, const PageQuery& query) {
   return query.section == Section::cluster ? overview_page(model, query) : list_page(model, query);
 }
 
-// The part of the frame that changes.
+// Returns the changing data for the layout around every page, such as the counts of problems.
 Json frame_state_json(const Model& model) {
   std::array<int, kSections> problems{};
   for (const Finding& finding : model.cache.findings()) {

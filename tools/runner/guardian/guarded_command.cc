@@ -19,7 +19,7 @@ namespace conclave {
 Result<GuardedCommand> GuardedCommand::prepare(std::vector<std::string> command,
                                                GuardOptions options, std::span<char> command_line,
                                                std::span<GuardedCommand> siblings) {
-  // If the guardian is killed, its descendants become children of this process instead of init's.
+  // Adopt orphans, so that a killed guardian's descendants go to this process and not to init.
   if (!options.repeated || options.own_group) adopt_orphans();
   // While SIGCHLD is ignored, the kernel discards exit statuses.
   ::signal(SIGCHLD, SIG_DFL);
@@ -53,7 +53,7 @@ void GuardedCommand::start(Duration ttl, Instant valid_until,
                             .valid_until = valid_until,
                             .ttl = ttl,
                             .environment = std::move(environment)});
-  // poll_end() reports a guardian that is gone.
+  // Ignore these errors: they mean that the guardian is gone, which poll_end() reports.
   if (failure == 0 || failure == EPIPE || failure == ECONNRESET) return;
   end_ = CommandEnd{.error_number = failure == EMSGSIZE ? E2BIG : failure};
 }

@@ -33,7 +33,7 @@ void try_to_tell(std::string_view line) {
   for (std::string_view rest = text; !rest.empty();) {
     pollfd sink{STDERR_FILENO, POLLOUT, 0};
     if (::poll(&sink, 1, /*timeout=*/1000) <= 0) return;
-    // A pipe that is writable has room for PIPE_BUF bytes, and perhaps for no more.
+    // A writable pipe is only guaranteed to have room for PIPE_BUF bytes.
     const std::string_view chunk = rest.substr(0, PIPE_BUF);
     const ssize_t written = ::write(STDERR_FILENO, chunk.data(), chunk.size());
     if (written <= 0) return;

@@ -18,7 +18,7 @@
 namespace conclave {
 namespace {
 
-// A pipe's reader that is still alive this long after a keypress has survived that keypress.
+// If a pipe's reader is alive this long after a keypress, assume that it has survived.
 constexpr std::chrono::seconds kTimeForReadersToDie{2};
 // How long to wait for COMMAND to stop. Keep it short, since no deadline is enforced meanwhile.
 constexpr std::chrono::milliseconds kTimeToStop{50};
@@ -59,7 +59,7 @@ void OutputPipes::open(Pipe& pipe) {
   pipe.read_end = UniqueFd(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
 }
 
-// Asks the kernel whether the pipe has a reader that /proc hides. That works only while our own
+// Asks the kernel whether the pipe has a reader that /proc hides. This works only while our own
 // read end is closed. COMMAND is stopped meanwhile, or one of its writes could cause SIGPIPE.
 bool OutputPipes::has_hidden_reader(Pipe& pipe, pid_t listener) {
   signal_descendants(SIGSTOP, {listener});

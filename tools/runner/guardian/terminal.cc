@@ -21,12 +21,12 @@
 namespace conclave {
 namespace {
 
-// The time that another `conclave` of the job gets to give the terminal up, before the job is
-// stopped.
+// How long to wait for another `conclave` of the job to give up the terminal, before stopping the
+// job.
 constexpr std::chrono::milliseconds kTimeToYield{300};
 // How long the supervisor stays stopped with its job, so that its parent can notice.
 constexpr std::chrono::milliseconds kSupervisorStop{200};
-// How long SIGCONT is repeated after that, because the supervisor may stop late.
+// How long SIGCONT is repeated after kSupervisorStop, because the supervisor may stop late.
 constexpr std::chrono::seconds kRepeatContinue{1};
 // The time from the job's stop to the message that COMMAND waits for the terminal.
 constexpr std::chrono::seconds kTellWaitAfter{1};
@@ -44,9 +44,9 @@ bool has_file_type(int descriptor, mode_t type) {
   return ::fstat(descriptor, &status) == 0 && (status.st_mode & S_IFMT) == type;
 }
 
-// Whether no other process of the job is likely to need the terminal. Such a process would be
-// stopped together with a calling script, and the shell would notice. Without a calling script, a
-// pager can ask for the terminal when it needs it, and Ctrl-C spares `tee` while COMMAND cleans up.
+// Whether no other process of the job is likely to need the terminal. If another process used the
+// terminal, it would be stopped with its calling script, and the shell would notice. Without a
+// script, a pager can ask for the terminal later, and Ctrl-C spares `tee` while COMMAND cleans up.
 bool is_only_user(pid_t supervisor, pid_t job) {
   const bool reads_terminal = ::tcgetpgrp(STDIN_FILENO) >= 0;
   if (supervisor == job) return reads_terminal || has_file_type(STDIN_FILENO, S_IFREG);
@@ -199,7 +199,7 @@ void SharedTerminal::on_job_stop(int signal) {
   if (!exists()) return;
   if (signal == SIGTSTP) {
     refuse_suspension();
-    // COMMAND may depend on the rest of its pipeline.
+    // Continue the job too, because COMMAND may depend on the rest of its pipeline.
     signal_job(SIGCONT);
   } else if (signal != kTerminalRequest || ::tcgetpgrp(terminal_.get()) == command_) {
     job_waits_ = true;
@@ -230,7 +230,7 @@ bool SharedTerminal::attend() {
   return job_waits_ || command_waits_ || keeps_running || has_stopped_job;
 }
 
-// Stops the job, as the kernel would have if COMMAND were a part of it. A shell, sudo or another
+// Stops the job, as the kernel would if COMMAND were in the job's group. A shell, sudo or another
 // `conclave` of the job then knows that the terminal is needed. The supervisor has a lease to
 // renew, so it stops only for a moment.
 void SharedTerminal::ask_job_for_terminal(Instant now) {
@@ -250,15 +250,15 @@ void SharedTerminal::ask_job_for_terminal(Instant now) {
 bool SharedTerminal::is_job_left_behind() const {
   const pid_t owner = ::tcgetpgrp(terminal_.get());
   if (owner < 0 || owner == job_ || owner == command_) return false;
-  // Under `ssh -t`, the job leads the session, and is orphaned from its start. If the terminal is
-  // with the COMMAND of another `conclave`, the job will get it back.
+  // Under `ssh -t`, the job leads the session, and is orphaned from its start. If the COMMAND of
+  // another `conclave` has the terminal, the job will get the terminal back.
   if (job_ == ::getsid(0) && guardian_above(owner) != 0) return false;
   return is_orphaned(job_) && ::tcgetpgrp(terminal_.get()) == owner;
 }
 
-// The kernel does not stop an orphaned group that uses the terminal, but lets the call fail.
-// COMMAND's group becomes orphaned like the job when its parent, this process, leaves the session.
-// To this process the terminal then looks closed, so attend() continues COMMAND.
+// If an orphaned process group uses the terminal, the kernel fails the call instead of stopping the
+// group. This process leaves the session, which orphans COMMAND's group like the job. The terminal
+// then looks closed to this process, so attend() continues COMMAND.
 void SharedTerminal::leave_session() {
   ::setpgid(0, command_);  // setsid() refuses the leader of a group
   has_left_session_ = ::setsid() > 0;
@@ -281,12 +281,12 @@ bool SharedTerminal::hand_to(pid_t group) const {
 // Programs such as sudo and less catch the signal, tidy up, and only then stop themselves.
 void SharedTerminal::continue_command() {
   ::kill(-command_, SIGCONT);
-  // Only a process of the same session may continue one of another user, such as sudo.
+  // Ask the listener: only a process in the session may continue another user's, such as sudo.
   if (has_left_session_) ::send(fd(), "c", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
   if (exists()) keep_running_until_ = BootClock::now() + kKeepRunning;
 }
 
-// Suspending is refused, because an idle command would still keep others from the lock.
+// Refuses to suspend the command, because it would keep the lock while it is suspended.
 void SharedTerminal::refuse_suspension() {
   const Instant now = BootClock::now();
   // One keypress may be reported both by the listener and by COMMAND's status.

@@ -26,7 +26,7 @@ class UnreachedPort {
   Verdict judge(int error, const PortFacts& port);
 
  private:
-  int timeouts_ = 0;  // in a row
+  int timeouts_ = 0;  // the number of consecutive timeouts
   bool has_refused_ = false;
 };
 
@@ -41,7 +41,7 @@ std::vector<BoundSocket> bound_sockets(const std::string& protocol);
 std::set<std::string> listeners_at(const std::string& address);
 
 // Returns the default health check of an instance. It passes if `address`, which must be valid,
-// accepts a TCP connection. Until that has happened once, UnreachedPort may also let it pass.
+// accepts a TCP connection. Before the first connection, UnreachedPort may also pass it.
 Result<CheckRun> prepare_address_check(const std::string& address, Duration timeout);
 
 }  // namespace conclave::runner

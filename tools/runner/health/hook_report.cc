@@ -25,7 +25,7 @@ void add_if_new(std::vector<std::string>& texts, const std::string& text, std::s
   if (!std::ranges::contains(texts, text)) texts.push_back(text);
 }
 
-// Returns the smaller count, as only that one holds for all writes. 0 means "not reported".
+// Returns the smaller number of copies, which all writes have. 0 means "not reported".
 std::int64_t fewer_copies(std::int64_t one, std::int64_t other) {
   return one == 0 || other == 0 ? std::max(one, other) : std::min(one, other);
 }

@@ -40,7 +40,7 @@ std::string probe_request(const ProbeTarget& target) {
 // strict, so it gets a head that is rebuilt from these parts.
 struct ResponseHead {
   std::string status_line{};
-  std::string framing{};  // the header that tells where the body ends; empty: with the connection
+  std::string framing{};  // the header that delimits the body; empty: read until EOF
 
   void add(std::string_view line) {
     const std::size_t colon = std::min(line.find(':'), line.size());

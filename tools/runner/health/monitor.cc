@@ -86,7 +86,7 @@ Result<Monitor> Monitor::prepare(const std::string& line, std::string name, Envi
   ::dup2(own_output.get(), STDOUT_FILENO);
   if (peers.valid()) ::fcntl(peers.get(), F_SETFD, FD_CLOEXEC);
   if (!guarded) return guarded.error();
-  // The monitor reports on stdout. Set the variable for code that it shares with other hooks.
+  // The monitor reports on stdout. Code shared with other hooks still needs CONCLAVE_REPORT.
   environment.emplace_back("CONCLAVE_REPORT", "/dev/null");
   return Monitor(*std::move(guarded), std::move(questions), std::move(responses), std::move(peers),
                  std::move(name), std::move(environment));

@@ -47,7 +47,7 @@ void Candidacy::on_order(const election::Order& order) {
     port_.order_hooks(order);
     return;
   }
-  // The guardian has already ended the term, and its report of that is on its way to the candidate.
+  // The guardian has already ended the term, and its report has not reached the candidate yet.
   if (order.continues && !ending_.owes_demotion) return;
   if (!health_.on_order(order)) {
     if (follow_report_) port_.report(*follow_report_);

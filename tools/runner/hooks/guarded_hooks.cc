@@ -39,11 +39,11 @@ namespace {
 // place of the report, a byte for the HookJob, and the lines of a HookReport.
 constexpr char kHookEndMark = 0x7f;
 
-// While a job runs or the candidate is gone, the guardian polls at this interval for changes that
-// wake no descriptor: a hook's progress, a stopped guardian, or the candidate's next process.
+// While a job runs or the candidate is gone, the guardian polls this often for changes that poll()
+// cannot see: a hook's progress, a stopped guardian, or a restarted candidate.
 constexpr int kHookWaitMsMax = 200;
-// A hook that outlasts SIGKILL for this long hangs in the kernel, as on a dead disk. It will run no
-// further instruction, so the next hook need not wait for it.
+// A hook that survives SIGKILL for this long hangs in the kernel, as on a dead disk. The hook will
+// run no further instruction, so the next hook need not wait for it.
 constexpr Duration kUnkillableAfter = std::chrono::seconds(2);
 
 // Returns the value of CONCLAVE_REASON. The words are the same as in the election's history.
@@ -219,7 +219,7 @@ class HookGuardian {
       if (job == HookJob::promote || job == HookJob::follow) pass_on({});
       return machine_.on_end(BootClock::now(), job, job != HookJob::set_copies);
     }
-    // Each run has a file of its own, because a daemon that it starts keeps the file open.
+    // Each run gets its own report file, because a daemon that the hook starts keeps the file open.
     ReportFile& reports = reports_.emplace();
     auto hook = GuardedCommand::prepare(
         {"/bin/sh", "-c", line}, {.leave_running = true, .outlasts_readers = true}, command_line_);
@@ -265,7 +265,7 @@ class HookGuardian {
 
   void pass_on(const HookReport& report) {
     std::string bytes = std::string{'\0', kHookEndMark, static_cast<char>(job_)} + report.lines();
-    // A suspended candidate reads nothing. Leave the socket's buffer to reports, which would block.
+    // A suspended candidate reads nothing. Drop this message, to keep buffer space for reports.
     pollfd room{connection_.get(), POLLOUT, 0};
     if (bytes == passed_on_ || ::poll(&room, 1, 0) != 1) return;
     if (send_packet(connection_, bytes, /*may_block=*/false) == 0) passed_on_ = std::move(bytes);
@@ -296,7 +296,7 @@ class HookGuardian {
   }
 
   bool may_end() {
-    // A service manager signals all processes at once. A live supervisor handles that itself.
+    // A service manager signals all processes at once. Leave the signal to a live supervisor.
     const bool is_signalled = std::exchange(is_signalled_, false);
     if (connection_.valid()) return false;
     got_sigterm_ = got_sigterm_ || is_signalled;
@@ -351,7 +351,7 @@ class HookGuardian {
   UniqueFd listener_;
   UniqueFd next_process_;
   bool got_sigterm_ = false;
-  // A hook has started since SIGTERM. The attempt before it may have been hit by that signal too.
+  // True if a hook has started since SIGTERM. The signal may have killed the previous attempt.
   bool has_tried_ = false;
 };
 
@@ -370,7 +370,7 @@ Result<GuardedHooks> GuardedHooks::prepare(const HookSetting& setting,
 bool GuardedHooks::send(const ToGuardian& body, const election::Order& order) {
   const std::string head{static_cast<char>(serial_), static_cast<char>(order.kind),
                          static_cast<char>(order.reason), static_cast<char>(order.continues)};
-  // An extension may be dropped, since the next one replaces it.
+  // A deadline extension may be dropped, because the next extension replaces it.
   const bool may_block = body.kind != ToGuardian::Kind::extend;
   return send_packet(connection_, head + encode(body), may_block) == 0;
 }

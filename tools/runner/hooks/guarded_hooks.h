@@ -84,9 +84,9 @@ class GuardedHooks {
 };
 
 // The guardian of an earlier process with this identity and user may still be retrying a demotion,
-// which could hit the caller's term. This function waits for the current attempt, and takes the
-// demotion over. If it returns true, the guardian has exited, and the caller must demote. If
-// `cancel_fd` becomes readable first, the guardian keeps the demotion.
+// which could demote the service in our term. This function waits for the current attempt, and
+// takes the demotion over. If it returns true, the guardian has exited, and the caller must demote.
+// If `cancel_fd` becomes readable first, the guardian keeps the demotion.
 bool take_over_demotion(const std::string& identity, int cancel_fd);
 
 }  // namespace conclave::runner

@@ -49,7 +49,7 @@ std::string advice_for_missing(const std::string& program) {
   return is_shell ? "; to run a shell line, write -- sh -c 'LINE'" : "";
 }
 
-// Returns "" if the file is unreadable. That is no error, since a binary need not be readable.
+// Returns "" if the file is unreadable. A binary need not be readable, so this is not an error.
 std::string first_line_of(const std::string& path) {
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
   char bytes[256];
@@ -65,7 +65,7 @@ std::string why_interpreter_cannot_start(std::string_view line) {
   bool is_found = is_executable_file(interpreter);
   if (is_found && interpreter.ends_with("/env")) {
     interpreter = take_word(line);
-    // With options or variables, only env knows what it runs.
+    // If `env` is given options or variables, we cannot tell which program it will run.
     if (interpreter.empty() || interpreter[0] == '-' || interpreter.contains('=')) return {};
     is_found = is_executable_file(found_in_path(interpreter));
   }
@@ -106,7 +106,7 @@ std::string why_cannot_start(const std::string& program) {
                                 : "";
 }
 
-// The shell runs a file whose first bytes are not "#!" as a script of its own.
+// If a file does not begin with "#!", the shell runs it as a shell script.
 std::string why_may_misbehave(const std::string& path) {
   const std::string line = first_line_of(path);
   if (line.starts_with("\xef\xbb\xbf")) return "begins with a byte order mark, so /bin/sh runs it";

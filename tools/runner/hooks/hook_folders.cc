@@ -20,8 +20,8 @@ namespace fs = std::filesystem;
 constexpr std::string_view kHookNames[] = {"check",       "priority-from",    "on-leader",
                                            "on-follower", "on-demote",        "monitor",
                                            "on-detach",   "before-hand-over", "set-copies"};
-// A folder needs at least one of these hooks, and is refused if one of them cannot run. The other
-// names were added later, so an older folder may use them for unrelated files.
+// A folder needs at least one of these five hooks, and is refused if any of the five cannot run.
+// The other hook names were added later, so an older folder may use them for unrelated files.
 constexpr auto kBasicHookNames = std::span(kHookNames).first<5>();
 
 Error wrong_folder(const std::string& why) {
@@ -124,8 +124,8 @@ std::string why_replaced(const HookFolder& earlier, const HookFolder& later) {
   return earlier.name == later.name && earlier.name != "hooks" ? "both have the same name" : "";
 }
 
-// Each demotion starts when the previous one ends, but after a second at the latest, and at once if
-// the lease is lost or expiring. So a failing or hanging hook never keeps another service promoted.
+// Runs the demote hooks in order. Each starts when the previous hook ends, or after a second. If
+// the lease is lost or expiring, all start at once. So a broken hook cannot block the others.
 std::string demotion_line(const std::vector<std::string>& programs) {
   std::string line;
   for (const std::string& program : std::span(programs).first(programs.size() - 1)) {

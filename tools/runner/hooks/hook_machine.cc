@@ -29,12 +29,12 @@ void HookMachine::on_order(Instant now, const election::Order& order) {
     case Kind::lead:
       if (order.continues && term_ != Term::leading) break;
       enter(Term::due, Urgency::patient);
-      // A lost lease is valid until the earliest Instant; subtracting a margin would overflow.
+      // A lost lease has the earliest possible Instant, so clamp it before margins are subtracted.
       valid_until_ = std::max(order.valid_until, Instant{});
       break;
     case Kind::stop:
-      // If the key is lost, the demotion needs no deadline any more. But a loss close to that
-      // deadline may be just our own session's expiry, so the deadline then stays.
+      // If our key is lost, the demotion no longer needs a deadline. Keep the deadline if it is
+      // near, because the key may then be gone only because our own session has expired.
       if (order.reason == StopReason::lost && hook_ && now + margins_.kill < valid_until_) {
         hook_->has_deadline = false;
       }
@@ -114,7 +114,7 @@ void HookMachine::extend(Instant now, Instant valid_until) {
 void HookMachine::abandon(Instant now) {
   stop_following();
   stop_detaching();
-  // Nobody renews the lease any more.
+  // The candidate is gone and nobody renews the lease, so demote the service.
   begin_stop(Urgency::orderly, election::StopReason::out_of_time);
   advance(now);
 }

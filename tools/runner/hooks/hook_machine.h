@@ -73,8 +73,8 @@ class HookMachine {
   void abandon(Instant now);
   // Call this when a job exits. The command counts as `succeeded` unless its deadline ended it.
   void on_end(Instant now, HookJob job, bool succeeded);
-  // Call this when the running hook reports progress. That restarts the hook's timeout, but never
-  // extends the lease's deadline.
+  // Call this when the running hook reports progress. Progress restarts the hook's timeout, but
+  // never extends the lease's deadline.
   void on_progress(Instant now);
   void on_timer(Instant now) { advance(now); }
 
@@ -130,7 +130,7 @@ class HookMachine {
   std::optional<Running> command_;
   bool demotion_due_ = false;
   // True from an order of the kind `guard` until the next term. Demotions are then not reported,
-  // because the candidate expects no report, and could take it for a later order's response.
+  // because the candidate expects no report, and could mistake one for a later order's response.
   bool demotes_silently_ = false;
   int unanswered_waits_ = 0;  // the number of `wait` orders that are not yet answered
   bool following_due_ = false;

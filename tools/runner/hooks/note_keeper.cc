@@ -27,7 +27,7 @@ void NoteKeeper::on_hook_end(HookJob job, const HookReport& report) {
     return;
   }
   if (job == HookJob::promote || job == HookJob::follow) copies_ = 0;
-  // The first check that ends after a promotion may have begun before it.
+  // Wait for two checks, because the first may have begun before the promotion ended.
   if (job == HookJob::promote) checks_awaited_ = 2;
   of_hook_ = report;
   if (!report.error.empty()) {

@@ -87,8 +87,8 @@ std::optional<bool> ServiceHealth::on_check(Instant now, std::uint64_t serial, b
   return is_healthy;
 }
 
-// An unhealthy follower loses its role. Its check then asks only whether the service can work, and
-// when it passes, the follow hook corrects the role.
+// An unhealthy follower is no longer expected to have a role. The check then tests only whether the
+// service works. Once the check passes, the follow hook corrects the role.
 void ServiceHealth::on_failure(Instant now) {
   if (phase_ != Phase::follower || count_.state() != HealthCount::State::ill) return;
   if (is_excused_ && !excused_until_) excused_until_ = now + excuses_.next();

@@ -44,7 +44,7 @@ class ServiceHealth {
   Expectation expectation() const;
   bool is_healthy() const { return count_.state() == HealthCount::State::healthy; }
   // Returns whether a crash makes the service unhealthy without waiting for `fall` failed checks.
-  // That holds for a follower, and for a leader whose writes are replicated. Any other leader gets
+  // It does for a follower, and for a leader whose writes are replicated. Any other leader gets
   // time to restart, as a failover would lose writes. The result is false if --fall was given.
   bool counts_crash_at_once(const CrashRule& rule) const;
   // Records a check's result, and returns the new health if it has changed. `serial` is the
@@ -72,7 +72,7 @@ class ServiceHealth {
   int repeats_ = 0;                      // how often the follow hook has rerun in quick succession
   bool is_excused_ = false;
   // Until this time, failed checks are blamed on the follow hook, which is therefore not rerun. The
-  // period ends so that a wrong role gets corrected. It grows each time, to fit slow restarts.
+  // period is limited so that a wrong role gets corrected, and grows to allow for slow restarts.
   std::optional<Instant> excused_until_;
   Backoff excuses_{std::chrono::seconds(30), std::chrono::hours(24)};
 };

@@ -49,7 +49,7 @@ class PermitFiles {
                                     " is damaged: delete it to go by the store alone"};
   }
   Result<void> save(const std::string& record) const { return disk_->write(run_name(), record); }
-  // Removes both files. The record goes first: without its checkpoint, the run would start over.
+  // Removes both files, the record first. A record without its checkpoint would restart the work.
   Result<void> remove() const {
     const Result<void> removed = disk_->remove(run_name());
     return removed ? remove_checkpoint() : removed;
@@ -62,7 +62,7 @@ class PermitFiles {
   Result<void> remove_checkpoint() const { return disk_->remove(checkpoint_name()); }
 
   // The file STEM.asked marks that the store may have granted a permit that STEM.run does not show.
-  // Write errors are ignored, because saving STEM.run would fail too, and that releases the permit.
+  // Write errors are ignored, because saving STEM.run would fail too, which releases the permit.
   void open_request() const { static_cast<void>(disk_->write(stem_ + ".asked", "")); }
   void close_request() const { static_cast<void>(disk_->remove(stem_ + ".asked")); }
   bool has_open_request() const {

@@ -99,7 +99,7 @@ void PinKeeper::take_entry(const KeyValue& kv) {
 bool PinKeeper::is_superseded() const {
   const std::int64_t own_ms = run_.holder.pinned_ms;
   if (snapshot_.latest_pin_ms >= own_ms) return true;
-  // A permit that is not pinned, or that release 0.2 has pinned, leaves no latest pin.
+  // Unpinned permits and pins of release 0.2 do not set latest_pin_ms, so check the holder too.
   const Holder* other = rival();
   return other != nullptr &&
          (other->pin.machine.empty() ? other->info.since_ms : other->pinned_ms) > own_ms;
@@ -122,7 +122,7 @@ void PinKeeper::on_held(machine::Clocks clocks) {
   holder.timer_running = timers_.is_running(holder.timer);
   save_changes();
   update_store(clocks);
-  // The command does not wait for the update, which a full store refuses.
+  // Let the command start without waiting for the update, because a full store would refuse it.
   if (goal() == Goal::confirm) end({});
 }
 
@@ -184,9 +184,9 @@ void PinKeeper::update_store(machine::Clocks clocks) {
   send(clocks.now, Request::update, std::move(txn));
 }
 
-// `conclave checkpoint put` writes to the store, too, and its bytes may be newer than ours for a
-// moment. So the copy waits until neither side has changed for a while. The host reads its file at
-// each poll, but the store may answer that poll first, so a change in the store takes two polls.
+// `conclave checkpoint put` also writes to the store, so the store may briefly be newer than our
+// copy. So copy only when neither side has changed for a while. A poll may see the store change
+// before the host rereads its file, so wait for two polls after a change in the store.
 void PinKeeper::copy_checkpoint(Instant now) {
   const std::int64_t revision = revision_of(snapshot_.checkpoint);
   if (revision != std::exchange(checkpoint_revision_, revision)) {
@@ -235,8 +235,8 @@ void PinKeeper::record(Instant now, const RunResult& result) {
   send(now, Request::result, std::move(txn));
 }
 
-// The run is over if we have deleted the receipt ourselves. If that is unclear, a failure is
-// recorded again.
+// Ends the keeper if this host has already recorded the result, which deletes the receipt. If it is
+// unclear whether a failure was recorded, the failure is recorded again.
 bool PinKeeper::conclude(machine::Clocks /*clocks*/) {
   if (snapshot_.receipt || !snapshot_.limit || run_.holder.key.empty()) return false;
   if (!may_be_recorded() || !run_.result || !run_.result->frees) return false;
@@ -260,7 +260,7 @@ void PinKeeper::reinstate(machine::Clocks clocks) {
       Put{.key = keys_.run(own.id), .value = Run{.info = own.info}.encode()}, latest_pin()};
   // The elapsed time is unknown, and a deadline must not come early, so restart the timer.
   if (!own.timer.empty()) txn.success.emplace_back(machine::start_timer(own.timer, own.hold_for()));
-  // A backup may have the permit and the checkpoint of an earlier run.
+  // A restored backup may contain the permit and the checkpoint of an earlier run.
   if (snapshot_.holder && snapshot_.holder->key != own.key) {
     txn.success.emplace_back(Delete{.key = snapshot_.holder->key});
   }

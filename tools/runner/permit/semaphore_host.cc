@@ -100,7 +100,7 @@ WaitStep SemaphoreHostMachine::on_read(const Result<GetResult>& response, bool h
                Error{Errc::unavailable, error.message, error.reason});
 }
 
-// Each lock and each pause is followed by another read, because the last one may be out of date.
+// Runs on a new read after each lock and each pause, because the previous read may be stale.
 WaitStep SemaphoreHostMachine::decide(const semaphore::Picture& picture) {
   const semaphore::Holder* earlier = semaphore::holder_of_id(picture.holders, id());
   if (!picture.limit || (earlier != nullptr && !earlier->durable)) earlier = nullptr;
@@ -159,12 +159,12 @@ Result<void> SemaphoreHostMachine::agree_on_limit(const semaphore::Picture& pict
   const LimitFields& named = options_.limit;
   first_limit_.reset();
   if (named.empty()) return {};
-  // The limit of a transient semaphore has no key, and may be gone before the request arrives.
+  // A transient semaphore's limit has no key, and may vanish before our request, so ignore it.
   if (picture.limit && picture.limit->mod_revision != 0) {
     has_agreed_ |= options_.limit_is_initial;
-    // Compares the limits only once, even if the place in the queue is lost and the wait starts
-    // again: an operator may change the limit while this process waits. If this id still has its
-    // permit, it does not matter which limit the flags name.
+    // Compare the limits only once, even if the wait restarts, because an operator may change the
+    // limit while this process waits. If this id still holds its permit, the limit in the flags is
+    // irrelevant.
     if (has_agreed_ || has_permit) return {};
     Result<void> agreed = named.check_agreement(options_.name, picture.limit->limit);
     has_agreed_ = agreed.has_value();

@@ -84,10 +84,10 @@ class SemaphorePolicy {
 
   // The locks and permit of one attempt. Destroying them leaves a durable permit held.
   struct Handles {
-    std::optional<Permit> permit;  // unless it is pinned
+    std::optional<Permit> permit;  // empty if the permit is pinned
     std::optional<Lock> id_lock;
-    std::optional<EitherStop> lost;    // `permit` or `id_lock`
-    std::optional<PinnedHost> pinned;  // used by the thread of `keeper` while that runs
+    std::optional<EitherStop> lost;    // fires when `permit` or `id_lock` is lost
+    std::optional<PinnedHost> pinned;  // while `keeper` runs, only its thread uses this
     std::optional<BackgroundKeeper> keeper;
     std::jthread id_holder;
   };
@@ -153,7 +153,7 @@ class SemaphorePolicy {
     if (waiting.tell) {
       asked.on_wait = [this, &waiting](const PermitWait& wait) {
         const SemaphoreState& state = wait.state;
-        // While the semaphore is frozen, a change of its holders is not reported to those who wait.
+        // While the semaphore is frozen, waiters are not told when its holders change.
         const std::string used = formatted("{} of {}", state.used(), state.limit.text());
         const std::string why = wait.store_full ? "full"
                                 : state.frozen  ? state.frozen_reason
@@ -284,7 +284,7 @@ class SemaphorePolicy {
     machine_.on_given_up(given_up, permit.valid());
   }
 
-  // Retries during an outage, until a signal arrives. `hurries` is true if one already has.
+  // Retries during an outage, until a signal arrives. Set `hurries` if a signal has arrived.
   void record(bool hurries) {
     const RunResult result = machine_.result();
     Result<void> recorded;
@@ -339,7 +339,7 @@ class SemaphorePolicy {
 }  // namespace
 
 Result<Outcome> run_with_permit(SemaphoreRunOptions options) {
-  // Only a pinned permit uses its directory.
+  // Open the state directory only for a pinned permit.
   Result<StateDirectory> directory =
       options.pinned ? StateDirectory::open(options.state_directory, options.key_namespace)
                      : StateDirectory("");

@@ -37,7 +37,7 @@ using election::CandidateCore;
 using election::Order;
 using election::StopReason;
 
-// Without a term, the main thread wakes only to continue a guardian that somebody has stopped.
+// Outside a term, the main thread wakes this often to send SIGCONT to a stopped guardian.
 constexpr std::chrono::milliseconds kIdleInterval(500);
 // A hook that delays a failover for this long is logged, because the log would be silent otherwise.
 constexpr std::chrono::seconds kLoggedHookTimeMin(2);
@@ -66,8 +66,8 @@ class MainThreadCalls {
   UniqueFd event_{needed_descriptor(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))};
 };
 
-// Carries messages between the candidate's state machine, which decides who leads, and the part
-// that runs a term. That is the supervisor or the hook guardian.
+// Connects the candidate's state machine, which decides who leads, to the supervisor or the hook
+// guardian, which runs each term.
 class ElectionPolicy {
  public:
   ElectionPolicy(Supervisor& supervisor, const ElectionRequest& request, const PrintLeader& print)
@@ -89,7 +89,7 @@ class ElectionPolicy {
     set_deadline(config, options, options_, config.service.has_guardian, BootClock::now());
     const auto sessions = session::config_of(options);
     if (!sessions) return sessions.error();
-    // The guardians have been forked by now, so none keeps a port after this process has ended.
+    // Listen only after forking the guardians, so that none keeps the port open after we exit.
     Result<std::unique_ptr<election::FailsafeLink>> link =
         std::unique_ptr<election::FailsafeLink>();
     if (request_.failsafe_address) link = election::listen_for_failsafe(*request_.failsafe_address);
@@ -107,8 +107,8 @@ class ElectionPolicy {
     core_->post([listener](CandidateCore& core) { core.start(listener); });
     return {};
   }
-  // The state machine decides with the present time, so a process that was stopped cannot respond
-  // from an old state. Any thread may call this.
+  // Asks the state machine whether the service leads or follows. It checks the current time, so a
+  // process that was suspended gives no stale response. Any thread may call this.
   void ask_serving(const election::TellServing& tell) {
     core_->post([tell](const CandidateCore& core) { tell(core.serving()); });
   }
@@ -154,8 +154,8 @@ class ElectionPolicy {
   Result<std::shared_ptr<void>> http_ = std::shared_ptr<void>();
 };
 
-// Without hooks the supervisor waits for the leadership and holds it as it does a lock, so that
-// COMMAND has the terminal and gets the signals. Such a candidate leads for one term at most.
+// Without hooks, the supervisor treats the leadership like a lock, so that COMMAND has the terminal
+// and gets the signals. The candidate then leads for one term at most.
 class SingleTermPolicy final : public ElectionPolicy {
  public:
   using ElectionPolicy::ElectionPolicy;
@@ -419,10 +419,10 @@ class HookPolicy final : public ElectionPolicy, CandidacyPort {
             .read_position = on_main_thread(this, &HookPolicy::on_read_position),
             .deadline_extended = on_main_thread(this, &HookPolicy::on_deadline_extended)};
   }
-  // A guardian that demotes on its own reports that first, so pass its reports on before asking.
+  // The guardian may have begun a demotion on its own, so pass on its reports before responding.
   void on_request(const election::TellServing& respond) {
     attend_hooks();
-    // A check without a role, as in a pause, may pass for a stopped service or for either role.
+    // If no role is expected, as in a pause, the check may pass for any role or a stopped service.
     const bool has_role = candidacy_.health().expectation().role != std::string_view("none");
     if (has_role || acts_as_.empty()) return ask_serving(respond);
     ask_serving([respond, acts_as = acts_as_](election::Serving serving) {
@@ -467,8 +467,8 @@ class HookPolicy final : public ElectionPolicy, CandidacyPort {
           message->report == election::Report::paused)
         turn_.reset();
       if (message->report != election::Report::promoted || !options_.command.empty()) continue;
-      // Print on another thread, as this one must forward renewals. The leader keeps leading even
-      // if the store is slow or nobody reads stdout.
+      // Print on another thread, because this thread must forward lease renewals even if the store
+      // is slow or nobody reads stdout.
       const auto print = [this, leader = leader_] {
         pollfd output{STDOUT_FILENO, POLLOUT, 0};
         if (::poll(&output, 1, 0) != 0) print_(supervisor_.client(), leader);
@@ -505,7 +505,7 @@ class HookPolicy final : public ElectionPolicy, CandidacyPort {
          go_duration(taken));
   }
 
-  // The environment of the hooks and the COMMAND that follow from `order`.
+  // Returns the environment for the hooks and the COMMAND that `order` starts.
   Variables variables(const Order& order) const {
     if (order.kind == Order::Kind::prepare || order.kind == Order::Kind::set_copies) {
       Variables all = variables({.kind = Order::Kind::lead,
@@ -550,7 +550,7 @@ class HookPolicy final : public ElectionPolicy, CandidacyPort {
   }
   void on_flaws(const HookFlaws& flaws) {
     reporter_.note(&NoteKeeper::on_flaws, flaws);
-    // Every few seconds is often enough for this, as monitors test their peers once a minute.
+    // Updating the peers every few seconds is enough, as monitors test their peers once a minute.
     core_->post([value = request_.candidate.value,
                  pass_on = on_main_thread(&reporter_, &ServiceReporter::on_peers)](
                     const CandidateCore& core) {

@@ -42,7 +42,7 @@ struct ElectionRequest {
   std::vector<FolderWatch> folders{};
   std::vector<HookFile> hook_files{};  // the hooks' programs, to be checked for flaws
   std::optional<std::string> failsafe_address{};
-  // For --http: starts to answer load balancers, and goes on until its result is destroyed.
+  // For --http: starts serving load balancers' health checks, until the result is destroyed.
   std::function<Result<std::shared_ptr<void>>(const election::AskServing&)> serve_http{};
   // True if the user gave --fall. A crash then counts as only one failed check.
   bool is_fall_given = false;

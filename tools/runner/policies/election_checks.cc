@@ -14,7 +14,7 @@
 namespace conclave::runner {
 namespace {
 
-// While an election awaits our position, the monitor gets this long before priority-from is run.
+// During an election, wait only this long for the monitor's position before running priority-from.
 constexpr std::chrono::milliseconds kUrgentResponseTimeout(250);
 constexpr std::chrono::seconds kFlawsInterval(5);
 
@@ -42,7 +42,7 @@ ElectionChecks::ElectionChecks(const ElectionRequest& request, CandidateProcesse
     : request_(request), listener_(std::move(listener)) {
   using Stop = const std::stop_token&;
   bool has_position_monitor = false;
-  // The list is complete before any thread starts, since each thread may walk through it.
+  // Fill `watches_` before any thread starts, because every thread may iterate over it.
   for (ServiceWatch& each : processes.watches) watches_.push_back({each});
   for (Watch& watch : watches_) {
     if (!watch.processes.monitor) continue;
@@ -196,7 +196,7 @@ void ElectionChecks::repeat_ranking(ShellLine& line, bool has_monitor,
     if (!answer || !answer->position) {
       number = number_in(line.run(request_.check.timeout, round.get_token(), environment));
       if (!number && !answer) {
-        // At its connection limit, a service responds only to the monitor, so try that again.
+        // A service at its connection limit responds only to the monitor, so ask the monitor again.
         lock.lock();
         answer = await_response(lock, line_ended_at, /*is_urgent=*/true, round.get_token());
         lock.unlock();

@@ -45,7 +45,7 @@ class ElectionChecks {
   // Cancels any running query of the replication position, and starts a new query at once.
   void read_rank_now(std::uint64_t serial);
   // Begins an extra round of checks at once. Extra rounds must not speed up --rise or --fall, so
-  // the listener is called only if the round reports a crash, or passes with --rise 1.
+  // the listener hears only of a crash, or of a passed check with --rise 1.
   void check_now();
 
  private:

@@ -53,8 +53,8 @@ auto wait_for_lock(const std::string& name, const WaitOptions& waiting, Acquire 
   return wait_unless_nested(waiting.queue_options(name), describe, acquire);
 }
 
-// A lock's key holds the time at which its owner joined the queue. After a wait, this replaces that
-// with the time of the acquisition. The time is only for display, so a failure is ignored.
+// A lock's key holds the time when its owner joined the queue. After a wait, this function stores
+// the time of the acquisition instead. The time is only for display, so a failure is ignored.
 void record_start(Store& store, const LockRequest& request, const MultiLock& lock) {
   const auto value = session::lock_config(request.names, request.label, request.shared).value;
   Txn txn;
@@ -157,7 +157,7 @@ Result<Outcome> take_detached_lock(SupervisorOptions options, const LockRequest&
       return HeldTurn{};
     };
     const auto obstacle = [&] { return obstacle_of_locks(supervisor.client(), request); };
-    // Nobody has the token, so nobody else could release the lock.
+    // If we exit before printing the token, release the lock, because nobody else could.
     const auto give_up = [&] {
       const std::string& token = lock.value().token;
       if (DetachedLock::release(supervisor.client(), name, token)) return;

@@ -60,7 +60,7 @@ Result<Outcome> report_skipped_start(const std::string& name, const OnceOptions&
     return Error{Errc::refused, not_here_text(name, tick)};
   if (tick.state == TickState::given_up || (tick.is_other_job && !is_fallback))
     return Error{Errc::refused, other_job_text(name)};
-  // A skipped period deserves a mail from cron, but only from the first host that notices it.
+  // Report a skipped period, so that cron sends a mail. Only the first host to notice reports it.
   if (tells || (tick.first_to_notice && !quiet)) try_to_tell(not_here_text(name, tick));
   if (has_two_schedules && !quiet) {
     remark("warning: " + name_text(name) + " " +
@@ -76,7 +76,7 @@ Result<Outcome> run_job_if_due(SupervisorOptions options, const std::string& nam
                                const OnceOptions& job) {
   // Other hosts wait for a renewal before they skip the job, so renew often even with a long TTL.
   options.longest_renew_interval = std::chrono::seconds(1);
-  // Under cron all output is sent as a mail, so a process that only stands by prints nothing there.
+  // cron mails all output, so a process that skips the job says so only on a terminal.
   const bool tells = !options.quiet && ::isatty(STDERR_FILENO) == 1;
   return supervise(options, [&](Supervisor& supervisor) -> Result<Outcome> {
     const Duration period = std::min(job.every, kJobWaitMax);

@@ -54,7 +54,7 @@ class RegistrationPolicy {
         return supervisor_.outcome_of(*end);
       }
       while (const std::optional<int> signal = supervisor_.next_signal()) {
-        // Many servers reload on SIGHUP and go on, so COMMAND decides what it means.
+        // Pass SIGHUP on to COMMAND without draining, because many servers just reload on SIGHUP.
         if (command != nullptr && (!asks_for_end(*signal) || *signal == SIGHUP)) {
           command->pass_signal(*signal);
         } else if (std::exchange(asked_to_end, *signal) != 0) {
@@ -130,7 +130,7 @@ class RegistrationPolicy {
       const auto why = registration_.wait({}, now);
       // After an outage the store may turn out to be full. Report that, as it needs an operator.
       const bool is_full = !why && why.error().reason == ErrorReason::store_full;
-      // The first session gives up after 5 s, and only then says why no server answers.
+      // Wait until the first session gives up after 5 s, because only its error names the cause.
       if (told_ == RegistrationState::pending && !is_full && now < *pending_since_ + 6s) return;
       const bool is_news = is_full && !std::exchange(told_full_, true);
       if ((!std::exchange(told_pending_, true) || is_news) && !why) tell(why.error().message);

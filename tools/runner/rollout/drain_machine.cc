@@ -19,8 +19,8 @@ constexpr std::int64_t kDrainPageKeys = 2000;
 constexpr Duration kDrainPollInterval = std::chrono::milliseconds(250);
 constexpr Duration kDrainWatchInterval = std::chrono::seconds(1);
 constexpr Duration kHandOverMax = std::chrono::minutes(5);
-// A host that passes its check only after its deadline gives its instances this long to come up, or
-// the length of the deadline if that is shorter.
+// If a host passes its check after its deadline, its instances get this long to come up. If the
+// plan's deadline is shorter, they get the length of the deadline.
 constexpr Duration kOverdueGrace = std::chrono::minutes(1);
 
 // Finds `key` in the response. An absent key gets an empty value and revisions of 0.
@@ -45,7 +45,7 @@ std::string permission_to_drain(const DrainTarget& target, bool is_read) {
   return is_read ? needed_permission("read", keys.queue) : needed_permission("write", keys.drains);
 }
 
-// A follower that has become the leader during the upgrade is up under another name.
+// A follower that has become the leader during the upgrade is registered under another name.
 bool has_come_back(const TxnResult& response, const registry::EntryName& name) {
   const Result<Instance> own = registry::decode_instance(name, instance_in(response, name));
   if (own) return own->status == InstanceStatus::up || may_stand_by(*own);
@@ -200,7 +200,7 @@ bool DrainMachine::has_found_anything() const {
 void DrainMachine::finish_drain(Instant now) {
   const std::vector<DrainTarget>& targets = survey_.targets();
   if (std::ranges::all_of(targets, &DrainTarget::is_spared)) return end({});
-  // A failover may make the host a leader during the drain time.
+  // Check the elections again, as a failover may have made the host a leader during the drain.
   if (drained_at_ && now >= *drained_at_ && settled_by_) {
     settled_ = 0;
     settled_by_.reset();
@@ -280,7 +280,7 @@ void DrainMachine::on_watch(machine::Clocks clocks, machine::WatchId id,
   if (has_ended_ || notice.kind == Kind::created || notice.kind == Kind::progress) return;
   if (static_cast<std::size_t>(id) >= sources_.size()) return;
   Source& source = sources_[static_cast<std::size_t>(id)];
-  // A source that is being read again gets a new watch afterwards.
+  // Ignore a source that is being read again, because it gets a new watch afterwards.
   if (!source.is_watched) return;
   if (notice.kind != Kind::events) {
     source = {source.prefix, source.prefix};
@@ -318,7 +318,7 @@ void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
     proceed_at_ = clocks.now + backoff_.next();
     return;
   }
-  // A full store still serves the read before each write, so that read does not end an outage.
+  // A full store still serves reads, so the read before each write does not end an outage.
   if (request != Request::target && request != Request::other_drains) {
     backoff_.reset();
     if (std::exchange(in_outage_, false)) actions_.emplace_back(Fact(machine::OutageOver{}));
@@ -341,8 +341,9 @@ void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
   proceed(clocks.now);
 }
 
-// The user may be allowed to read only this host's elections. Try those that the permit names, and
-// those named after the host's services, because an election usually has its service's name.
+// The user may be allowed to read only this host's elections. Try the elections in the permit, and
+// the elections named after the host's services, because an election usually has its service's
+// name.
 void DrainMachine::drop_source() {
   const std::string prefix = sources_.at(paged_source_).prefix;
   sources_.erase(sources_.begin() + static_cast<std::ptrdiff_t>(paged_source_));
@@ -453,7 +454,7 @@ void DrainMachine::on_leaders(const TxnResult& response) {
 
 void DrainMachine::on_reading(Instant now, Request request, const TxnResult& response) {
   const auto holder = rollout::Holder::decode("", key_in(response, drain_.permit_key()).value, 0);
-  // The permit's keeper either writes the permit back, or ends this operation.
+  // The permit is gone. Wait until its keeper writes it back, or ends this operation.
   if (needs_permit() && holder.token != config_.holder.token) {
     proceed_at_ = now + kDrainPollInterval;
     return;
@@ -461,7 +462,7 @@ void DrainMachine::on_reading(Instant now, Request request, const TxnResult& res
   if (request == Request::other_drains) return inherit(now, response);
   if (request == Request::await) return await(now, response, holder);
   if (request == Request::target) return edit(now, response);
-  // A wiped store can hand out the same revision again, but its receipt has never been rewritten.
+  // A wiped store can reuse the revision, so also check that the receipt has been rewritten.
   const KeyValue receipt = key_in(response, receipt_key_);
   if (receipt.mod_revision != fenced_at_ || receipt.version == 1) fenced_at_.reset();
   if (!fenced_at_ || edited_ < survey_.targets().size()) return proceed(now);
@@ -469,8 +470,8 @@ void DrainMachine::on_reading(Instant now, Request request, const TxnResult& res
 }
 
 // Always copies the other rollout's drain, because its permit does not show whether a process still
-// drains new instances. That rollout may be ending its drain right now, so also rewrite the source
-// key, which makes that rollout look for the copy; see edit().
+// drains new instances. The other rollout may be ending its drain right now. So also rewrite the
+// source key, which makes the other rollout look for the copy; see edit().
 void DrainMachine::inherit(Instant now, const TxnResult& response) {
   const DrainTarget& target = survey_.targets().at(inherited_);
   const KeyValue stored = key_in(response, target.key);
@@ -512,7 +513,7 @@ void DrainMachine::await(Instant now, const TxnResult& response, const rollout::
   if (target.election.empty()) {
     const KeyValue instance = instance_in(response, target.instance);
     const bool is_up = has_come_back(response, target.instance);
-    // An instance that an operator has taken out of service replaces nothing, however old it is.
+    // An instance that an operator has taken out of service never counts as a replacement.
     const bool is_out = is_out_by_operator(key_in(response, target.key));
     const bool was_up =
         (own && !own->is_late) || (!is_out && std::ranges::contains(config_.awaited, target.key));
@@ -540,7 +541,7 @@ void DrainMachine::await(Instant now, const TxnResult& response, const rollout::
   }
   const Instant up_since = up_since_.value_or(pass_began_);
   up_since_ = up_since;
-  // A crash loop that is slow enough to pass the first wait must not pass the second one too.
+  // After a crash, wait longer, so that a slow crash loop cannot pass the second wait too.
   const Duration stay_time = config_.stay_time * (has_crashed_ ? 3 : 1);
   if (!needs_instance_ || pass_began_ >= up_since + stay_time) return proceed(now);
   note("waiting until the instances have stayed up for " + go_duration(stay_time));
@@ -592,7 +593,7 @@ void DrainMachine::edit(Instant now, const TxnResult& response) {
     note_edit();
     return proceed(now);
   }
-  // Another rollout may have copied this drain to a new instance, which the survey has missed.
+  // Survey again: another rollout may have copied this drain to a new instance since the survey.
   if (!drains() && stored.mod_revision > surveyed_from_) {
     fenced_at_.reset();
     return proceed(now);
@@ -609,7 +610,7 @@ std::string DrainMachine::drained_value(const DrainTarget& target, const KeyValu
   drain.script = drain_.script;
   drain.check = drain_.check;
   if (!is_out_by_operator(stored)) return rollout::with_drain(stored, drain);
-  // Store our drain beneath an operator's drain of the host, so that ours remains afterwards.
+  // Store our drain beneath an operator's drain, so that it stays when the operator's is lifted.
   const registry::HostMark mark = registry::host_mark_of(stored);
   if (mark.host.empty() || takes_out_of_service({.value = mark.before})) return stored.value;
   return registry::with_host_decision({.value = rollout::with_drain({.value = mark.before}, drain)},
@@ -627,7 +628,7 @@ std::string DrainMachine::restored_value(const DrainTarget& target, const TxnRes
     if (drain.is_attended(permit)) continue;
     if (drain.rollout != drain_.rollout) {
       const KeyValue plan = key_in(response, drain.plan_key());
-      // A standing plan installs nothing, so its success repairs nothing.
+      // A standing plan installs nothing, so its success cannot replace a failed plan.
       const bool is_replaced =
           !config_.holder.version.empty() &&
           rollout::has_replaced(key_in(response, drain_.plan_key()), config_.holder.round, plan,

@@ -63,8 +63,8 @@ class DrainMachine {
     std::string host{};  // the host's name in the instances' addresses, in its canonical form
     Goal goal = Goal::drain;
     Duration drain_time{};
-    // True if the host has passed a health check. `put_back` then also ends stale drains: those
-    // that this rollout left under another id, and those of deleted or replaced rollouts.
+    // True if the host has passed a health check. `put_back` then also ends stale drains: drains
+    // that this rollout left under another id, and drains of deleted or replaced rollouts.
     bool is_proven = false;
     // If true, Goal::drain waits until election leaders on this host hand over leadership.
     bool awaits_hand_over = false;
@@ -100,8 +100,8 @@ class DrainMachine {
   explicit DrainMachine(Config config);
 
   // Returns a DrainMachine that keeps the host drained during the upgrade. Call this once the goal
-  // `drain` or `keep` is reached. The result remembers the instances found so far, so that it can
-  // drain them again after a wipe of the store, even before they have registered again.
+  // `drain` or `keep` is reached. The result remembers the instances found so far, so after a wipe
+  // of the store it drains them even before they register again.
   DrainMachine keeper() const;
 
   void start(machine::Clocks clocks) { proceed(clocks.now); }

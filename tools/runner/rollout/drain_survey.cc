@@ -87,7 +87,7 @@ void DrainSurvey::take(const KeyValue& kv) {
   names_.insert(name->service);
   hosts_.insert({rollout::Location::of_instance(*name, kv).host, registry::host_mark_of(kv).host});
   if (scope_.spares_last) note_substitute(*name, kv);
-  // A candidate's entries name no announcer.
+  // Entries that an election's candidate has registered have no announcer.
   if (scope_.covers(name->service) && registry::announcer_of(kv) == registry::Announcer{}) {
     if (is_own_leader(*name, kv)) elected_services_.insert(name->service);
     const std::string service = elected_service_of(*name);
@@ -107,7 +107,7 @@ void DrainSurvey::take(const KeyValue& kv) {
   }
 }
 
-// An override is read after its instance.
+// Relies on the key order: an instance's override is read after the instance.
 void DrainSurvey::note_substitute(const registry::EntryName& name, const KeyValue& kv) {
   const std::string key = registry::override_key(name.service, name.id);
   if (name.kind == registry::EntryName::Kind::override_) {
@@ -133,8 +133,8 @@ bool DrainSurvey::spares(const DrainTarget& target) const {
          !std::ranges::contains(other_drains_, service, &OtherDrain::service);
 }
 
-// Instances that a failed run waited for stay in the list until their service has as many up again.
-// Otherwise a second bad version would pass on the host that the first version broke.
+// Instances that a failed run waited for stay in the list until as many instances of their service
+// are up again. Otherwise a second bad version would pass on a host that the first had broken.
 std::vector<std::string> DrainSurvey::instances_to_await() const {
   std::vector<std::string> up;
   for (const DrainTarget& target : targets_) {
@@ -172,7 +172,7 @@ void DrainSurvey::take_instance(const registry::EntryName& name, const KeyValue&
                 registry::decode_instance(name, kv).value().address));
 }
 
-// A candidate's record counts too, because its process may start at any time of the upgrade.
+// Includes candidates that are not running, because they may start during the upgrade.
 void DrainSurvey::take_of_election(const KeyValue& kv) {
   const std::string_view rest = std::string_view(kv.key).substr(roots::kElections.size());
   const std::string name = session::decode_part(rest.substr(0, rest.find('/')));
@@ -183,7 +183,7 @@ void DrainSurvey::take_of_election(const KeyValue& kv) {
   const std::optional<election::Entry> entry = election::Entry::decode(kv.value);
   if (!entry) return;
   names_.insert(name);
-  // An election may register a service of another name, in which the VALUE is the follower's id.
+  // The election's service may have another name. A follower's id there is its VALUE.
   const auto is_its_entry = [&](const DrainTarget& one) {
     return one.instance.id == entry->process.label && !elected_service_of(one.instance).empty() &&
            scope_.covers(one.instance.service);
@@ -210,8 +210,8 @@ void DrainSurvey::add_namesakes() {
   }
 }
 
-// Marks the instances that need not be up after the upgrade. An instance that is not up now, such
-// as a standby, is one of them, unless an earlier process has drained it while it was up.
+// Marks the instances that need not be up after the upgrade. These include an instance that is not
+// up now, such as a standby, unless an earlier process drained the instance while it was up.
 //
 // If the upgrade has begun, an instance without a drain is new, and need not be up. Otherwise it
 // must be up afterwards, unless it replaces a drained instance that is down.
@@ -220,7 +220,7 @@ void DrainSurvey::mark_newcomers(bool has_begun) {
   std::set<std::string> services_with_loss;
   for (const auto& [key, drained] : own_drains_) {
     const bool is_there = std::ranges::contains(targets_, key, &DrainTarget::key);
-    // After a reboot, an agent announces the former entries again until it finds them dead.
+    // After a reboot, an agent may register dead instances again, so check their health too.
     const bool is_up = is_there && !idle_keys_.contains(key);
     if (!is_up) services_with_loss.insert(drained.instance.service);
     if (!is_up && !drained.is_late) ++vacancies[drained.instance.service];
@@ -249,8 +249,8 @@ void DrainSurvey::end_first_pass(bool has_begun) {
   is_late_ = true;
 }
 
-// Hosts behind different routers may have the same address. So the address of a drain decides
-// alone only if the drain or this host has no fingerprint.
+// Hosts behind different routers may have the same address. So a matching address is enough only if
+// the drain or this host has no fingerprint.
 bool DrainSurvey::is_drain_of_host(const rollout::Drain& drain, const DrainTarget& target) const {
   if (std::ranges::contains(targets_, target.key, &DrainTarget::key)) return true;
   if (own_drains_.contains(target.key)) return true;
@@ -284,9 +284,9 @@ void DrainSurvey::take_drains(DrainTarget target, const KeyValue& kv) {
   }
 }
 
-// A drain remains on a vanished instance even after the host is repaired. That drain is stale if it
-// covers none of the service's instances that this run has drained. Those instances were in
-// service, so their successors must return to service too.
+// A vanished instance keeps its drain even after the host is repaired. Returns true if `other` is
+// stale, because it covers none of the service's instances that this run has drained. The drained
+// instances were in service, so their successors must return to service too.
 bool DrainSurvey::is_outdated(const OtherDrain& other) const {
   const auto is_other = [&other](const rollout::Drain& drain) {
     return drain.is_same_run(other.drain);

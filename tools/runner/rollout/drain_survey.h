@@ -19,7 +19,7 @@ struct DrainTarget {
   registry::EntryName instance{};
   // The name of the candidate's election, or empty if the target is a service instance.
   std::string election{};
-  // True if the upgrade continues even if the user may not drain this target. That applies to a
+  // True if the upgrade continues even if the user may not drain this target. It is set for a
   // target that appeared during the upgrade, and to a candidate that is not running.
   bool is_optional = false;
   bool is_denied = false;  // true if the user may not drain this target
@@ -89,7 +89,7 @@ class DrainSurvey {
   // Returns the keys of undrained instances that must come back up. Call end_first_pass() first.
   std::vector<std::string> instances_to_await() const;
   // Returns other rollouts' drains that a new `target` may have to inherit, because the target may
-  // replace an instance that they drained. The result has one drain per run of another rollout.
+  // replace a drained instance. The result has one drain per run of another rollout.
   std::vector<OtherDrain> drains_to_inherit(const DrainTarget& target) const;
   // Returns the services whose election this host was seen to lead. Their leader entries are not
   // drained, because that would also hide the next leader.
@@ -127,8 +127,8 @@ class DrainSurvey {
   std::set<std::string> idle_keys_{};  // the keys of the targets that were down in the first pass
   std::vector<std::string> led_services_{};
   std::set<std::string> elected_services_{};
-  // The candidates that match this host only by host name. Such a candidate is drained only if
-  // no candidate of the same election has this host's address as its VALUE.
+  // The candidates that match this host only by host name. They are drained only if no candidate of
+  // the same election has this host's address as its VALUE.
   std::vector<DrainTarget> namesakes_{};
   std::set<std::string> elections_by_address_{};
 };
@@ -136,8 +136,8 @@ class DrainSurvey {
 bool may_stand_by(const Instance& instance);
 
 // A candidate of `conclave elect --register SERVICE` is the instance "leader" of SERVICE while it
-// leads, and an instance of SERVICE-replica while it follows. If `instance` may be such a follower,
-// this function returns the key of the instance "leader". Otherwise it returns "".
+// leads, and an instance of SERVICE-replica while it follows. If `instance` may be a follower, this
+// function returns the key of the instance "leader". Otherwise it returns "".
 std::string leader_key_for(const registry::EntryName& instance);
 
 }  // namespace conclave::runner

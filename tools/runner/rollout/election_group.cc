@@ -89,7 +89,7 @@ rollout::Group election_group(const std::string& name, const std::vector<KeyValu
     group.needed = std::max(group.needed, entry->copies);
     ++member;
   }
-  // A primary may need a replica to take writes, without any flag that says so.
+  // A primary may need a replica in order to accept writes, even if no flag says so.
   if (group.has_positions &&
       std::ranges::count(group.members, false, &rollout::Group::Member::is_own) >= 2) {
     group.needed = std::max<std::int64_t>(group.needed, 2);

@@ -48,10 +48,10 @@ class GroupSurveyor {
       read = read_groups(/*with_health=*/false);
       if (!survey_.groups.empty()) survey_.warnings.clear();
     }
-    // Most hosts that do not drain have no group, and need nothing more.
+    // A host that does not drain and is in no group needs no second read.
     if (read && (drains() || !survey_.groups.empty())) read = read_groups(/*with_health=*/true);
     if (!read) return read.error();
-    // Ignore the drains of unreadable rollouts, because their upgrades may still be running.
+    // Ignore the drains of rollouts that we may not read, as their upgrades may still be running.
     std::set<std::string> unread;
     const auto is_unread = [&](const rollout::Drain& drain) {
       if (!contains(read_rollouts_, drain.rollout)) unread.insert(drain.rollout);
@@ -186,7 +186,7 @@ class GroupSurveyor {
     if (!read) return read;
     LocatedHost machine = whole_host_;
     // A --drain-host that is not a local address may name a part of the host, such as a container.
-    // The drain then affects no other local candidate, so ignore those candidates.
+    // The drain then affects no other local candidate, so ignore the other candidates.
     if (drains() && !host_.drains_own_hosts && !contains(own_hosts_, machine.hosts.at(0))) {
       machine.fingerprint.clear();
     }
@@ -211,13 +211,13 @@ class GroupSurveyor {
     if (entry.process.host != host_.host_name) return;
     const rollout::Location location = location_of(entry, /*is_shared=*/false);
     const std::string& name = location.host;
-    // A VALUE without a port need not be a name at all.
+    // Skip a VALUE without a port, because it may not be a host name.
     if (!location.host_name.empty() || contains(whole_host_.hosts, name)) return;
     const auto is_own = [this](const auto& host) { return contains(whole_host_.hosts, host); };
     const std::vector<std::string> hosts = with_addresses(name);
     if (std::ranges::none_of(hosts, is_own)) return;
     whole_host_.hosts.push_back(name);
-    // A name with further addresses may stand for the instances of other machines too.
+    // If the name also resolves to other addresses, it may belong to other machines too.
     if (!host_.drains_own_hosts || !std::ranges::all_of(hosts, is_own)) return;
     // Only a candidate in a container needs an alias to be drained.
     const bool is_from_here = entry.fingerprint == whole_host_.fingerprint;
@@ -234,8 +234,8 @@ class GroupSurveyor {
   const RolloutHostOptions& host_;
   std::stop_token stop_;
   const std::vector<std::string> own_hosts_ = own_hosts();
-  // A reboot takes everything on the machine down. So for the cluster and the elections, the
-  // machine has all its addresses, also if the host drains only one of them, or nothing.
+  // A reboot takes the whole machine down. So the checks of the cluster and the elections use all
+  // of the machine's addresses, even if the host drains only one address, or none.
   LocatedHost whole_host_{};
   std::vector<std::string> read_rollouts_{host_.rollout};
   std::map<std::string, KeyValue> plans_{};  // the plans read so far, by rollout name

@@ -79,9 +79,9 @@ class MemberSurveyor {
  private:
   using Match = rollout::Match;
 
-  // Marks the members that run on this host. Addresses decide if exactly one member matches, or if
-  // all are loopback. Otherwise the members are queried, but only if this host seems to run a
-  // member, because a dead member would delay every host's admission.
+  // Marks the members that run on this host. The addresses decide if exactly one member matches, or
+  // if all addresses are loopback. Otherwise the members are queried. A dead member delays the
+  // query, so it is made only if this host seems to run a member.
   void find_own_members() {
     std::vector<Match> matches;
     bool is_on_loopback = true;
@@ -136,7 +136,7 @@ class MemberSurveyor {
   }
 
   // Returns the members whose fingerprint is this host's. If there is none, returns the only member
-  // that responds at a local address; that finds etcd, and containers with published ports. The
+  // that responds at a local address. This finds etcd, and containers with published ports. The
   // advertised addresses are tried last, for certificates that name no local address.
   std::vector<std::uint64_t> ask_members() {
     const auto ask = [this](const std::vector<std::string>& endpoints) {
@@ -162,7 +162,7 @@ class MemberSurveyor {
     return own;
   }
 
-  // A member that is not found otherwise is recognized if it is named after its host.
+  // As a last resort, a member is recognized by having the same name as its host.
   std::vector<Match> identify_members(bool asks) {
     const std::vector<std::uint64_t> own = asks ? ask_members() : std::vector<std::uint64_t>();
     may_run_member_ = asks && own.empty();

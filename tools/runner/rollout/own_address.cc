@@ -120,7 +120,7 @@ std::vector<std::string> own_containers() {
   return names;
 }
 
-// A daemon left by a past upgrade also has the variable, but has no `conclave` ancestor.
+// Checks the ancestors, because a daemon from a past upgrade also has the environment variable.
 std::set<std::string> enclosing_rollouts(const std::string& key_namespace) {
   std::set<std::string> names;
   std::set<std::string> inherited;

@@ -18,7 +18,7 @@ constexpr std::int64_t kRegistryPageKeys = 2000;
 constexpr std::int64_t kServicePageKeys = 200;
 constexpr std::size_t kComparesPerRequest = 100;
 constexpr std::chrono::seconds kRecentScan(10);
-// A host without a name server must not block the hosts behind it for ever.
+// Limits the retries, so that a host without DNS does not block the queue for ever.
 constexpr int kFailedLookupsMax = 2;
 
 rollout::LocalFacts local_facts_of(const RolloutHostOptions& host) {
@@ -27,7 +27,7 @@ rollout::LocalFacts local_facts_of(const RolloutHostOptions& host) {
   rollout::LocalFacts facts{.machine = rollout::LocatedHost::of(
                                 request.drain_host, drains ? request.drain_aliases : own_hosts(),
                                 request.fingerprint, request.drain_names)};
-  // --drain-host alone stands for one address, and for no other name.
+  // --drain-host without --drain covers only one address, so look for no other names.
   if (host.drains_own_hosts || !drains) {
     facts.machine.host_name = host.host_name;
     facts.bridges = default_bridge_addresses();
@@ -35,8 +35,8 @@ rollout::LocalFacts local_facts_of(const RolloutHostOptions& host) {
   return facts;
 }
 
-// `kvs` are the host's instances and all overrides, sorted. An override with the revision of one
-// of `drains` also counts as the host's, since its instance may be gone.
+// `kvs` are the host's instances and all overrides, sorted. An override also belongs to the host if
+// its revision matches a drain in `drains`, because the override's instance may be gone.
 std::vector<conclave::Compare> compares_of_host(const std::vector<KeyValue>& kvs,
                                                 const std::vector<rollout::Drain>& drains) {
   std::vector<conclave::Compare> compares;
@@ -58,7 +58,7 @@ std::vector<conclave::Compare> compares_of_host(const std::vector<KeyValue>& kvs
 
 std::vector<std::string> RegistrySurveyor::look_up(const std::string& host) {
   if (const auto known = addresses_.find(host); known != addresses_.end()) return known->second;
-  // Each further lookup would wait for the silent name server too.
+  // Stop after a failed lookup, because each further lookup would also time out.
   if (lookup_error_) return {host};
   const Result<std::vector<std::string>> found = look_up_addresses(host);
   if (found) return addresses_[host] = *found;
@@ -74,7 +74,7 @@ Result<void> RegistrySurveyor::scan(Store& store, const RolloutHostOptions& host
   if (!facts.machine.fingerprint.empty()) facts.containers = next.containers;
   facts.resolve = [this](const std::string& name) { return look_up(name); };
   rollout::NameFinder finder(std::move(facts));
-  // A host that does not drain needs its services only for its permit, so it reads one page.
+  // A host that does not drain only lists its services in its permit, so it reads one page.
   const bool drains = !host.request.drain_host.empty();
   int pages = 0;
   std::vector<KeyValue> kvs;  // The overrides, and then the host's instances too.
@@ -103,8 +103,8 @@ Result<void> RegistrySurveyor::scan(Store& store, const RolloutHostOptions& host
   return {};
 }
 
-// Reads the service until it is clear that it can spare the host. The host's instances that
-// lie beyond that point are taken from the scan.
+// Reads the service's instances until it is clear that the service can spare the host. The host's
+// instances that were not read by then are taken from the last scan.
 Result<void> RegistrySurveyor::read_service(Store& store, const std::string& name,
                                             rollout::GroupSurvey& survey) {
   const std::string prefix = registry::service_prefix(name);
@@ -142,9 +142,9 @@ bool RegistrySurveyor::is_scan_enough_for_poll(Store& store) const {
 
 Result<void> RegistrySurveyor::survey(Store& store, const RolloutHostOptions& host, bool is_poll,
                                       rollout::GroupSurvey& survey) {
-  // A reboot may wait for days, in which another plan may leave the host drained.
+  // A reboot may wait for days, and another plan may drain the host meanwhile, so scan again.
   const bool lasts = scan_ && !scan_->whole && scan_->own_drains.empty() && !host.reboots;
-  // A host that loses races against a busy plan must not scan at each attempt.
+  // Reuse a recent scan, so that a host that keeps losing races does not scan every time.
   const bool is_recent = scan_ && !scan_->whole && BootClock::now() < scan_->ended_at + kRecentScan;
   const bool keeps_scan =
       (lasts && !is_poll) || ((is_poll || is_recent) && is_scan_enough_for_poll(store));

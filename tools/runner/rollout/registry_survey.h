@@ -19,8 +19,8 @@ namespace conclave::runner {
 // Hosts get their permits one at a time, so admitting a host must not read a large registry. A host
 // therefore scans the registry once while it waits, and rescans if its ports or containers change.
 // On admission it reads only the first keys of its own services. It reads the whole registry only
-// if that fits into one page, under --reboot, or if a drain was left on the host. A host that
-// was refused a permit polls, and rescans only if one of its host's keys has changed.
+// if the registry fits into one page, under --reboot, or if a drain was left on the host. A host
+// that was refused a permit polls, and rescans only if one of its host's keys has changed.
 class RegistrySurveyor {
  public:
   // Scans the registry, unless the last scan is still valid. Fails if a read fails. Fails with

@@ -19,7 +19,7 @@ namespace conclave::runner {
 namespace {
 
 // Under `set -x`, a shell prints each command with its passwords filled in, and other hosts can
-// read what this host stores. A long output may begin in the middle of such a line.
+// read what this host stores. A long output may begin in the middle of a trace line.
 std::string without_trace(std::string_view output) {
   if (output.size() >= 2 * kOutputMax && output.contains('\n'))
     output.remove_prefix(output.find('\n') + 1);
@@ -39,7 +39,7 @@ constexpr const char* kRevokedReason = "the permit was taken away";
 constexpr const char* kRecheckNeedsUntil = "the plan has --recheck, so this host needs --until";
 constexpr const char* kSameBootReason =
     "its reboots have not changed its boot id; in a container, give --boot-id-file";
-// A command that reboots or crashes the machine would otherwise do so at every boot.
+// Limits the restarts of a command that reboots or crashes the machine at every boot.
 constexpr std::int64_t kStartsWithoutCheckpointMax = 5;
 
 bool is_unfinished_here(const RolloutRun& run, const std::string& machine) {
@@ -157,8 +157,8 @@ bool RolloutHostMachine::needs_survey() const {
 }
 
 // If this process requested the permit, the admission has already considered other plans. A resumed
-// run that is only waiting looks as if its command were running. To avoid a deadlock between two
-// such runs, only the run whose command began first waits.
+// run that is only waiting looks as if its command were running. So two resumed runs could
+// deadlock. To prevent this, only the run whose command began first waits.
 bool RolloutHostMachine::must_await(const RolloutRun& other, bool runs_command) const {
   if (run_.phase != RunPhase::working || needs_survey()) return false;
   if (runs_command && will_reboot()) return true;
@@ -186,7 +186,7 @@ std::string RolloutHostMachine::standing_obstacle(const rollout::GroupSurvey& su
   return refusal ? refusal->text : "";
 }
 
-// Ignores other standing plans: this run waits with its permit held, so they could deadlock.
+// Ignores other standing plans: this run holds its permit while it waits, so they could deadlock.
 std::string RolloutHostMachine::reboot_obstacle(rollout::GroupSurvey survey) const {
   std::erase_if(survey.own_runs, [](const auto& other) { return other.permit.version.empty(); });
   return standing_obstacle(survey);
@@ -319,7 +319,7 @@ std::string RolloutHostMachine::why_not_to_begin(bool has_checkpoint) const {
   }
   if (run_.starts > 0) return "";
   if (was_reinstated_) return "the store had lost the permit before the command began";
-  // An operator may repair a broken host before lifting the stop that it has caused.
+  // A retry may run despite a stop, so that an operator can repair the host before `forgive`.
   if (!stop_.empty() && !run_.is_retry) return stop_;
   const auto windows = rollout::Windows::parse(plan_.terms.windows, plan_.terms.blackouts);
   const bool is_open = windows && windows->at(ports_.executor.wall_clock_ms()).open;
@@ -350,7 +350,7 @@ HostStep RolloutHostMachine::work() {
   const bool reboots = run_.phase == RunPhase::rebooting && run_.reboots_if_needed &&
                        run_.result.kind == RolloutResult::Kind::success;
   // A container or a soft reboot may keep the boot id. So this second try is the last, and the run
-  // fails unless a new boot follows. Save that first, because a shutdown may be abrupt.
+  // fails unless a new boot follows. Save the failure first, because a shutdown may be abrupt.
   if (reboots) {
     run_.result = {RolloutResult::Kind::broken, kSameBootReason};
     run_.boot = boot();
@@ -427,7 +427,7 @@ HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome
     run_.warn("processes which its command had left behind were terminated: " +
               printable(leftovers));
   }
-  // A command that says "not now" has changed nothing.
+  // A command that postpones the upgrade (status 75) has changed nothing.
   run_.may_undo_drain = was_in_service_ && run_.result.kind == RolloutResult::Kind::postponed;
   if (run_.result.kind == RolloutResult::Kind::postponed) {
     declined_ = run_.result.reason;
@@ -495,7 +495,7 @@ HostStep RolloutHostMachine::on_put_back(const Result<void>& done, int signal, b
     run_.awaited.clear();
     const std::string instances = drainer_->instances();
     if (!instances.empty()) ports_.tell("back in service: " + instances);
-    // A new version may crash on its first requests, so keep the permit while it serves some.
+    // A new version may crash on its first requests, so keep the permit while it begins to serve.
     if (is_first && signal == 0 && !lost && options_.stay_time.count() != 0) {
       run_.awaited = drainer_->returned_instances();
     }
@@ -559,7 +559,7 @@ HostStep RolloutHostMachine::postpone(std::string why) {
   return record();
 }
 
-// Even a recorded result is recorded again, in case the store was restored from a backup.
+// Records the result even if it was recorded before, in case the store was restored since.
 HostStep RolloutHostMachine::record() {
   if (run_.phase == RunPhase::ending) save_or_warn();
   return run_.may_undo_drain && !has_tried_undo_ ? Step::undo_drain : Step::record;
@@ -569,7 +569,7 @@ HostStep RolloutHostMachine::on_recorded(const Result<void>& recorded, int signa
   const bool is_new = run_.phase == RunPhase::ending;
   const RolloutResult result = run_.result;
   const bool is_success = result.kind == RolloutResult::Kind::success;
-  // A store that lacked the success may have been restored to a time when the host was drained.
+  // If the store lacked the success, a restore may also have brought back the host's drain.
   if (recorded && is_success && signal == 0 && keeper_ && keeper_->has_sent_result() &&
       !drain_host().empty() && !std::exchange(has_put_back_, true)) {
     return Step::undo_drain;
@@ -579,7 +579,7 @@ HostStep RolloutHostMachine::on_recorded(const Result<void>& recorded, int signa
   if (is_new && !is_over) {
     ports_.warn("the store may not have the result; the next run of this line tells it");
   }
-  // If the run has failed, report that instead of an error in recording the result.
+  // If the run has failed, report the run's failure instead of an error in recording it.
   const bool has_failed = outcome_ && (!outcome_->has_value() || outcome().value().status != 0 ||
                                        outcome().value().signal != 0);
   if (!has_failed && signal != 0) return exit(Outcome{.signal = signal});
@@ -615,7 +615,7 @@ void RolloutHostMachine::note_recorded(bool is_held) {
   }
   const bool has_failed = run_.result.kind == RolloutResult::Kind::failure ||
                           run_.result.kind == RolloutResult::Kind::broken;
-  // Skip this warning if the outcome is an error, whose message already says so.
+  // Skip this warning if the outcome is an error, whose message has the same information.
   if (has_failed && run_.is_drained && !has_spared_all_ && (!outcome_ || *outcome_)) {
     ports_.warn(options_.request.id +
                 " has failed, and stays drained until it succeeds after a retry" +
@@ -648,7 +648,7 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goa
   const bool waits = goal == DrainMachine::Goal::drain && run_.phase == RunPhase::working;
   DrainScope scope = options_.drain_scope;
   scope.is_off = drain_host().empty();
-  // Only a drain that was asked for by a flag needs permission to read the registry.
+  // Missing read permission for the registry is an error only if a flag asked for the drain.
   const bool is_optional =
       scope.is_off || scope.spares_last || (options_.drains_own_hosts && run_.starts > 0);
   drainer_ = std::make_shared<DrainMachine>(
@@ -682,8 +682,8 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drain_keeper() {
   return drainer_;
 }
 
-// If the plan has a deadline, missing it is the failure, so the check needs no timeout. After an
-// operator's retry, the permit has the plan's current deadline.
+// If the plan has a deadline, a slow host fails by missing it, so the check needs no timeout. After
+// an operator's retry, the permit has the plan's current deadline.
 Instant RolloutHostMachine::check_deadline() const {
   const bool has_deadline =
       run_.is_retry ? plan_.terms.deadline.count() != 0 : permit().holder.deadline_ms != 0;
@@ -696,7 +696,7 @@ std::string RolloutHostMachine::drain_host() const {
   return registry::canonical_host(admitted.empty() ? options_.request.drain_host : admitted);
 }
 
-// Whether a run under a standing plan has ended with a drain that the host's check could end.
+// Whether a run under a standing plan has left the host drained, and --until can end the drain.
 bool RolloutHostMachine::has_left_drain() const {
   return run_.phase == RunPhase::ended && run_.is_drained && run_.version.empty() &&
          options_.has_check;

@@ -126,8 +126,8 @@ class RolloutHostMachine {
   // An overdue or failed run resumes without a new admission, although another plan may have begun
   // to repair the machine. The next three methods keep the run from disturbing such a repair.
   //
-  // Returns true if the other plans must be read again. That is the case if an earlier process got
-  // the permit for a standing plan's reboot, because such a run loses nothing by queueing again.
+  // Returns true if the other plans must be read again. They are read if an earlier process got the
+  // permit for a standing plan's reboot, because a reboot loses nothing by queueing again.
   bool needs_survey() const;
   // Returns whether the step `confirm` must wait for `other`, a local run under another plan.
   bool must_await(const RolloutRun& other, bool runs_command) const;
@@ -143,7 +143,7 @@ class RolloutHostMachine {
   // Returns the operation that keeps the host drained during `run_command` and `settle`, or null.
   std::shared_ptr<DrainMachine> drain_keeper();
   const RolloutRequest& request() const { return options_.request; }
-  // Returns whether --timeout applies, which it does until this process drains or starts the work.
+  // Returns whether --timeout still applies. It ends when this process drains or starts the work.
   bool is_timed() const { return !has_worked_ && !has_drained_; }
   // Returns when the step `settle`, which begins now, gives up on --until.
   Instant check_deadline() const;

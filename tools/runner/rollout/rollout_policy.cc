@@ -245,7 +245,7 @@ class RolloutPolicy {
   Step run_command() {
     report(rollout::kWorkingActivity, "its command runs");
     HeldTurn turn = keep();
-    // A package manager that is killed leaves the machine broken, so it may finish its step.
+    // Killing a package manager would leave the machine broken, so give it time to finish.
     turn.grace_after_loss = options_.supervisor.guard.kill_after.value_or(std::chrono::minutes(30));
     const std::jthread drain_keeper = keep_drain();
     turn.environment = lines_.report.named_in(std::move(turn.environment));
@@ -263,7 +263,7 @@ class RolloutPolicy {
 
   Step acquire() {
     RolloutRequest request = decider_.request();
-    // The instances of a host that is still drained may be gone, and with them their names.
+    // Reuse the last permit's names, as a drained host's instances may no longer be registered.
     const auto last = rollout::SavedPermit::decode(decider_.run().permit);
     if (last && decider_.run().is_drained) request.drain_names = last->holder.drain_names;
     RolloutHostOptions host = options_.host;
@@ -296,7 +296,7 @@ class RolloutPolicy {
       response =
           rollout::request_permit(store_, rollout_.name(), request, !tries_once, wait, survey);
     });
-    // The last refusal of a run that has timed out replaces the report, and keeps its start time.
+    // After a timeout, the last refusal replaces the report, and keeps the report's start time.
     end_group_report(/*is_replaced=*/response && !response->permit &&
                      !response->refusal.is_final());
     if (response && !response->permit) report_refusal(response->refusal);
@@ -336,7 +336,7 @@ class RolloutPolicy {
     return {std::string(name_of(why.reason)), "not admitted: " + why.text};
   }
 
-  // Skip `settled` reasons: the store shows them, and with `other_host` the id is another host's.
+  // Skips `settled` reasons, which the store already shows. For `other_host`, the id is not ours.
   void report_refusal(const RolloutRefusal& why) const {
     if (rollout::kind_of(why.reason) != rollout::RefusalKind::settled)
       reporter_.report(report_of(why));
@@ -449,7 +449,7 @@ class RolloutPolicy {
     return confirms ? decider_.on_confirmed(ended, signal) : decider_.on_recorded(ended, signal);
   }
 
-  // If the user may not list the plans, the host's next --check-in tells each of them.
+  // If the user may not list the plans, they learn of the boot at the host's next --check-in.
   void tell_all_plans_of_boot() const {
     const session::ScopedCallLimit limit(BootClock::now() + std::chrono::seconds(3), {});
     const Result<std::vector<std::string>> names = Rollout::names(store_);
@@ -464,7 +464,7 @@ class RolloutPolicy {
     const auto deadline = undoes && decider_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
     const auto tell_event = [&](const DrainMachine::Fact& event) {
       decider_.on_drain_event(event);
-      // While a keeper runs, it tells of every outage but a full store.
+      // A running keeper already reports all outages, except for a full store.
       const auto* outage = std::get_if<machine::Outage>(&event);
       if (undoes || (outage != nullptr && machine::is_store_full(outage->error))) {
         tell(rollout::note_of(event));
@@ -480,7 +480,7 @@ class RolloutPolicy {
                                     : decider_.on_put_back(ended, signal, lost.stop_requested());
   }
 
-  // If the survey fails, the host goes ahead, as it does before a reboot.
+  // If the survey fails, assume that no other rollout is rebooting this host.
   bool is_rebooting(const std::stop_token& stop) {
     auto found = survey_other_plans(supervisor_.client(), options_.host, stop);
     if (found) add_local_runs(options_, *found);
@@ -515,7 +515,7 @@ class RolloutPolicy {
         failure = settling_.check_once(environment(plan.version), stop, deadline);
       } while (takes_turn && !failure.empty() && is_rebooting(stop));
       if (!failure.empty() || !decider_.rechecks_left_drain()) return;
-      // A repair with --drain=false may rely on this drain.
+      // Keep the drain while another rollout runs here: a run with --drain=false may rely on it.
       const auto found = survey_machine(options_.host, /*is_poll=*/true, stop);
       if (!found) failure = found.error().message;
       if (found && !found->own_runs.empty()) failure = "another rollout is at work on it";
@@ -588,7 +588,7 @@ Result<std::string> read_boot_id(const std::string& file, bool is_needed) {
   return Error{Errc::io, "no boot id: " + (text ? file + " is empty" : text.error().message)};
 }
 
-// The guardians of a process that has just ended hold its lock for a moment longer.
+// Retries, because the guardians of a process that has just exited hold its lock a bit longer.
 Result<bool> lock_with_retries(StateDirectory& directory, const std::string& name) {
   Result<bool> locked = false;
   retry({}, BootClock::now() + std::chrono::seconds(3), [&]() -> std::optional<Duration> {
@@ -624,7 +624,7 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   host.has_condition = !options.only_if.empty();
   RolloutLines lines;
   if (const Result<void> prepared = lines.prepare(options); !prepared) return prepared.error();
-  // The reboot itself may be left to a process in the background.
+  // The command may leave a background process to do the reboot, so do not terminate it.
   if (host.reboots) options.supervisor.guard.leave_running = true;
   options.supervisor.guard.leftovers = Leftovers::may_stay;
   Supervisor supervisor(options.supervisor);
@@ -643,7 +643,7 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   // Exit early if there is nothing to resume, so that a boot unit needs no password or store.
   const bool may_be_idle = host.resume_only && !files.has_open_request();
   if (!saved && may_be_idle) return Outcome{};
-  // Looking names up can be slow, and would keep the lock from a process that has work.
+  // Exit before the slow DNS lookups, so that a process with work need not wait for the lock.
   if (may_be_idle && saved.value().phase == RolloutRun::Phase::ended && !saved.value().is_drained &&
       options.every.count() == 0) {
     return Outcome{};
@@ -662,7 +662,7 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   if (host.own_hosts.empty()) host.own_hosts = {"localhost"};
   if (host.drains_own_hosts) {
     host.request.drain_aliases = std::exchange(host.own_hosts, {});
-    // LocatedHost::of() recognizes an operator's address by its absence from the aliases.
+    // Remove --drain-host from the aliases. LocatedHost::of() then knows that an operator named it.
     if (drain_host) std::erase(host.request.drain_aliases, *drain_host);
     if (!drain_host) host.request.drain_host = host.request.drain_aliases.front();
   }

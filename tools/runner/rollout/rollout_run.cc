@@ -114,7 +114,7 @@ bool RolloutRun::leaves_checkpoint_for(const std::string& next_version) const {
 
 RolloutRun RolloutRun::successor(const RolloutPermit& given, const std::string& on_host,
                                  bool reboots, bool has_checkpoint) const {
-  // A command that goes on from a checkpoint after its reboot will not reboot again.
+  // A command that resumes from a checkpoint after its reboot will not reboot again.
   const bool booted = has_booted && has_checkpoint;
   const Result<RolloutPermit> earlier = RolloutPermit::restore(permit);
   const bool is_done = phase == Phase::ended && result.kind == RunKind::success && earlier &&

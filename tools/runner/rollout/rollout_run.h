@@ -15,7 +15,7 @@ namespace conclave::runner {
 
 // The exit status by which a command says "not now" (EX_TEMPFAIL).
 inline constexpr int kNotNowStatus = 75;
-// If a host is still up this long after its command failed, no shutdown caused the failure.
+// If a host is still up this long after its command failed, a shutdown was not the cause.
 inline constexpr std::chrono::milliseconds kShutdownMax = std::chrono::minutes(5);
 
 // A point in time, given as a boot id and the time since that boot.
@@ -75,7 +75,7 @@ struct RolloutRun {
   void end_check(Settled settled);
   // Ends the run without a success or a failure.
   void postpone(std::string why);
-  // Ends the run with a failure after which the host keeps its permit.
+  // Ends the run with a failure. The host keeps its permit.
   void break_off(std::string why);
   // Adds a warning. `text` is displayed after the words "HOST warns that".
   void warn(const std::string& text);

@@ -14,7 +14,7 @@ std::string outer_holds() {
   return holds != nullptr ? holds : "";
 }
 
-// All keys of one acquisition have the same last part.
+// Identifies a lock or permit by its key's last part, which is the same in all of its keys.
 std::string hold_of(const std::string& key) {
   return key.substr(key.rfind('/')) + ";";
 }
@@ -31,7 +31,7 @@ bool is_outer_hold(const std::string& key) {
 
 void pass_on_holds(const SupervisorOptions& options, const std::vector<std::string>& keys,
                    Variables& variables) {
-  // A process that is left running outlives these locks, so it may legitimately wait for them.
+  // A process that is left running outlives these locks, so waiting for them is no deadlock.
   if (options.guard.leave_running) return;
   std::string holds = outer_holds();
   for (const std::string& key : keys) holds += hold_of(key);

@@ -9,12 +9,12 @@
 #include "conclave/session/own_hold.h"
 #include "conclave/session/queue.h"
 
-// Whether this process runs under another conclave's locks or permits (*outer holds*). Those last
-// until this process exits, so a wait for one of them would never end.
+// Detects whether this process runs under another conclave's locks or permits (*outer holds*). An
+// outer hold lasts until this process exits, so waiting for it would deadlock.
 namespace conclave::runner {
 
 bool has_outer_holds();
-// Whether the holder with this key is a command that this process runs under.
+// Whether `key` belongs to a lock or permit that this process runs under.
 bool is_outer_hold(const std::string& key);
 
 // Tells COMMAND, through `variables`, that it runs under the holds with these keys.
@@ -24,8 +24,8 @@ void pass_on_holds(const SupervisorOptions& options, const std::vector<std::stri
 // Returns the error for waiting on an outer hold. `what` names it, such as "the lock deploy".
 Error outer_hold_error(const std::string& what);
 
-// Returns `acquire(options)`, but ends an endless wait for an outer hold with an error. `describe`
-// gets the WaitStatus, and names the lock for that error.
+// Returns `acquire(options)`, but fails instead of waiting for an outer hold for ever. `describe`
+// gets the WaitStatus, and returns the lock's name for the error.
 template <class Describe, class Acquire>
 auto wait_unless_nested(const AcquireOptions& options, Describe describe, Acquire acquire) {
   if (!has_outer_holds()) return acquire(options);

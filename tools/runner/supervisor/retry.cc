@@ -31,7 +31,7 @@ Result<std::optional<int>> poll_store(const PollOptions& options,
     if (polled) {
       has_answered = true;
       told.clear();
-      // Polling a large fleet is slow, because it reads all hosts. So poll less often then.
+      // Poll less often if a poll is slow, as it is when it reads all hosts of a large fleet.
       return std::clamp<Duration>(10 * (now - began), kInterval, 10 * kInterval);
     }
     const Error& error = polled.error();

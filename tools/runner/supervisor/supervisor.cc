@@ -29,8 +29,8 @@ using std::chrono::milliseconds;
 // The timeout for revoking a lease. If that fails, the lease expires by itself.
 constexpr auto kCloseTimeout = std::chrono::seconds(1);
 
-// A waiter that is far back in the queue renews its lease less often. This waits for the renewal
-// that gives a new holder its whole validity, or for the session's end.
+// A waiter that is far back in the queue renews its lease less often. So a new holder waits here
+// until its lease has been renewed in full, or until the session ends.
 void await_renewal(const Session& session, const std::stop_token& stop) {
   Duration pause = std::chrono::microseconds(250);
   while (session.core()->is_catching_up() && sleep_for(pause, stop)) {
@@ -39,7 +39,7 @@ void await_renewal(const Session& session, const std::stop_token& stop) {
 }
 
 // systemd signals a unit's processes one by one, and `timeout` signals its child and then its
-// group. This waits until such a sender is done, and discards a repetition of the same signal.
+// group. This waits until the sender is done, and discards a repetition of the same signal.
 void await_other_addressees(const signalfd_siginfo& signal) {
   const std::string sender = name_of_process(static_cast<pid_t>(signal.ssi_pid));
   if (sender != "systemd" && sender != "timeout") return;
@@ -311,7 +311,7 @@ std::optional<int> Supervisor::next_signal() {
     const auto signal = static_cast<int>(info->ssi_signo);
     const bool runs = std::ranges::any_of(commands_, &GuardedCommand::is_running);
     if (signal == SIGUSR1 || signal == SIGUSR2) return signal;
-    // The guardian forwards a change of the window size to the job, so do not send it back.
+    // The guardian forwards SIGWINCH to the job, so do not send the signal back to the guardian.
     if (signal == SIGWINCH && info->ssi_code != SI_KERNEL) continue;
     if (asks_for_end(signal) && (!commands_.empty() ? runs : !options_.command.empty()))
       await_other_addressees(*info);

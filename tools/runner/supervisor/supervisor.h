@@ -37,7 +37,7 @@ struct SupervisorOptions {
   std::optional<std::chrono::milliseconds> timeout{};  // how long to wait; 0 means a single try
   int timeout_status = static_cast<int>(ExitStatus::timed_out);
   bool quiet = false;
-  // The lease is renewed at least this often, even if the TTL asks for less.
+  // The lease is renewed at least this often, even if the TTL would allow a longer interval.
   std::chrono::milliseconds longest_renew_interval = std::chrono::milliseconds::max();
 };
 

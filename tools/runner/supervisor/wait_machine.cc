@@ -51,7 +51,7 @@ WaitMachine::Step WaitMachine::on_no_session(Instant now, Error error) {
   if (error.code == Errc::cancelled || !machine::is_transient(error.code)) {
     return on_refusal(now, std::move(error));
   }
-  // The deadline may have left the last request too little time for a response.
+  // Report the full store: the last request may have failed only because time ran out.
   if (full_ && is_over(now)) return {.error = *full_};
   full_.reset();
   error.code = Errc::unavailable;

@@ -12,26 +12,27 @@ namespace {
 
 using Words = std::span<const std::string>;
 
-// Programs that run an argument as code. The names have no minor version, as python3.15 has.
+// A program that runs an argument as code. Its names omit a minor version, like the .15 in
+// python3.15.
 struct Interpreter {
-  std::string_view names;       // each between blanks
+  std::string_view names;       // the program's names, each with a space on both sides
   std::string_view code_flags;  // after one of these letters, the next operand is the code
   std::string_view with_value;  // the letters of flags that take the next word
-  int leading_operands;         // such as the user of su
+  int leading_operands;         // operands that precede the code, such as su's user
 };
 constexpr Interpreter kInterpreters[] = {
     {" sh ash bash csh dash fish ksh ksh93 mksh rbash tcsh yash zsh ", "c", "oO", 0},
     {" su runuser flock ", "c", "EgGsw", 1},
     {" python python2 python3 ", "c", "WX", 0},
     {" perl perl5 ruby ruby2 ruby3 node ", "eE", "I", 0},
-    {" ssh ", "", "BbcDEeFIiJLlmOoPpQRSWw", 1},  // It needs no flag to run code.
+    {" ssh ", "", "BbcDEeFIiJLlmOoPpQRSWw", 1},  // ssh runs code without a flag.
 };
 constexpr std::string_view kLongFlagsWithValue =
     " --rcfile --init-file --timeout --wait --conflict-exit-code --shell --group ";
 
-// Any word may be the program of a wrapper such as nice, even of one that runs it in a container.
-// But a number ends a name such as node1 more often than a version. So it counts as a version only
-// in the first word, in a program that this host has, and in the usual names of the table.
+// Any word may name an interpreter, as a wrapper such as nice may precede it. A trailing number, as
+// in node1, is often not a version. So it is treated as a version only in the first word, in the
+// name of an installed program, and in the names that the table lists.
 const Interpreter* interpreter_at(Words command, std::size_t index) {
   const std::string& word = command[index];
   const std::string base = word.substr(word.rfind('/') + 1);

@@ -52,7 +52,7 @@ bool is_output_closed() {
   });
 }
 
-// run() is for the main thread. It calls work() on the thread of each job.
+// Call run() on the main thread. It calls work() on each job's thread.
 class TaskLoop {
  public:
   // `errors` has a pipe for each job, or none.
@@ -283,7 +283,7 @@ class TaskLoop {
   std::atomic<Instant> sweep_at_ = Instant::min();
   std::atomic<std::int64_t> failures_in_a_row_ = 0;
 
-  std::mutex mutex_;                     // guards these two
+  std::mutex mutex_;                     // guards the next two members
   std::optional<Result<Outcome>> exit_;  // set if this worker cannot go on
   bool has_compared_limit_ = false;
 };

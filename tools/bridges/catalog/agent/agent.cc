@@ -150,7 +150,7 @@ void Agent::restore(Instant now, const std::string& file, ServiceRecord record) 
     ports_.warn(service.definition.id + " is not announced until it registers again, because " +
                 host_of(service) + " may be another machine now");
   }
-  // Rename a check whose id a newer service has taken. Saving that rename may have failed.
+  // Rename a check whose id a newer service has taken. An earlier rename may not be on disk.
   for (Check& check : service.checks) {
     while (owners_.contains(check.definition.id))
       check.definition.id += ":" + service.definition.id;
@@ -272,7 +272,7 @@ bool Agent::has_own_address(const Service& service) const {
   return config_.own_hosts.contains(registry::canonical_host(host_of(service)));
 }
 
-// A cloned host may have inherited --advertise, so a service moves only if that value changed.
+// A cloned host may have inherited --advertise, so move a service only if --advertise has changed.
 void Agent::locate(Service& service) const {
   const bool has_new_host = !config_.host.empty() && config_.host != service.host;
   const bool names_former_host = has_new_host && service.definition.address == service.host;
@@ -400,7 +400,7 @@ Result<Agent::Change> Agent::deregister_service(Instant now, const std::string& 
   if (!removed) return unknown_id("service", id);
   const Service& service = removed.mapped();
   unlist_checks(service, {});
-  // Retire even an unannounced service: the agent's previous process may have left its key.
+  // Remove the instance even if we never announced it: an earlier agent may have left its key.
   const Change change = service.definition.port == 0 || service.is_dormant
                             ? Change()
                             : retire(now, instance_of(service));
@@ -438,7 +438,7 @@ Result<Agent::Change> Agent::update_check(Instant now, const std::string& id,
   if (check == nullptr) return unknown_id("check", id);
   if (check->definition.target) return wrong_field("CheckID", id + " has no TTL");
   schedule(*check, now + check->definition.period);
-  // A heartbeat proves that the application itself is alive, so stop suspecting it.
+  // A heartbeat proves that the application is alive, so no other service has replaced it.
   if (!std::exchange(service->successor, {}).empty()) {
     publish(now, *service);
     static_cast<void>(save(now, service->file, service->definition.id));

@@ -163,7 +163,7 @@ class Agent {
   void doubt_predecessors(Instant now, const Service& newcomer);
   void free_check_ids(Instant now, const Service& newcomer);
   bool has_own_address(const Service& service) const;
-  // Decides whether a restored service is dormant.
+  // Decides whether a restored service is dormant: its address may belong to another host.
   void locate(Service& service) const;
 
   static std::string host_of(const Service& service);

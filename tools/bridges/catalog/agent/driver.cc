@@ -39,7 +39,7 @@ namespace {
 constexpr std::size_t kProbeThreadsMax = 1024;
 constexpr std::size_t kQueuedProbesMax = 8192;
 constexpr Duration kReviewInterval = std::chrono::seconds(2);
-constexpr std::size_t kReadsInTxn = 128;  // as many as a store takes by default
+constexpr std::size_t kReadsInTxn = 128;  // the default limit of operations in a transaction
 constexpr Duration kReadRetryPause = std::chrono::milliseconds(200);
 
 // Returns the host's only IPv4 address apart from loopback, or "" if it has none or several.
@@ -246,7 +246,7 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
   StoppableConditionVariable has_task_;
   std::vector<std::function<void(Agent&, Instant)>> tasks_;  // under mutex_
   std::stop_source probes_stop_;
-  http::ThreadPool pool_{kProbeThreadsMax, kQueuedProbesMax};  // after what its jobs use
+  http::ThreadPool pool_{kProbeThreadsMax, kQueuedProbesMax};  // its jobs use the members above
   std::jthread takeover_;
   std::jthread thread_;
 };

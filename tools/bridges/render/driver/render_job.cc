@@ -163,7 +163,7 @@ class HostLookup final : public Resolver {
  private:
   struct Entry {
     bool has_address = false;
-    bool is_asked = false;  // its lookup is queued or runs
+    bool is_asked = false;  // true while the host's lookup is queued or running
     Instant expires_at = Instant::min();
   };
 
@@ -178,7 +178,7 @@ class HostLookup final : public Resolver {
 
   HostLookups lookups_;
   std::map<std::string, Entry> entries_;
-  bool has_response_ = false;  // to any lookup
+  bool has_response_ = false;  // true once any lookup has had a response
   std::stop_token stop_;
 };
 
@@ -415,7 +415,7 @@ class RenderJob {
     return report;
   }
 
-  // Runs on its own thread, because a round can hang, and a round must not wait for the store.
+  // Runs on its own thread, because rendering can hang, and must not wait for the store.
   void report_progress(Store& store, const std::stop_token& stop) {
     registry::MissingKey key(store);
     for (bool is_denied = false; sleep_for(std::chrono::seconds(is_denied ? 30 : 1), stop);) {

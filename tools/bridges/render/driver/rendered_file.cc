@@ -208,8 +208,8 @@ class RenderedFile final : public OutputFile {
 
   Result<void> exec() override { return run(exec_, "--exec", path_, Errc::timed_out); }
 
-  // The mark is an empty file, so that it can be created on a full disk. It needs no sync, because
-  // a reboot also ends any reload that is pending.
+  // Marks a pending reload with an empty file, which can be created even on a full disk. The file
+  // needs no sync, because a reboot also ends any pending reload.
   void mark_reload(bool is_open) override {
     if (place_.in_place || exec_.empty()) return;
     const fs::path mark = sidecar_path(kReloadEnding);
@@ -304,12 +304,12 @@ class RenderedFile final : public OutputFile {
 
   const std::string path_;
   const FileAccess access_;
-  const std::chrono::milliseconds timeout_;  // of each shell line; 0: none
+  const std::chrono::milliseconds timeout_;  // the limit for each shell command; 0: none
   const std::stop_token stop_;
   FilePlace place_{};         // as of the last read()
   fs::path temp_folder_{};    // the temporary folder, if there is one
   fs::path prepared_path_{};  // the prepared file
-  std::string prepared_{};    // its text
+  std::string prepared_{};    // the prepared file's text
   std::vector<GuardedCommand> checks_{};
   std::vector<GuardedCommand> installed_checks_{};
   std::vector<GuardedCommand> exec_{};
