@@ -91,6 +91,7 @@ TEST(HostsFile, RefusesTwoSpellingsOfAZone) {
   for (const char* marks : {"-", "?", "''", "^", "\u3003", "\u2191"}) {
     EXPECT_THAT(read("east", marks), testing::HasSubstr("has no letter or digit")) << marks;
   }
+  EXPECT_THAT(read("east", "#N/A"), testing::HasSubstr("a spreadsheet's error"));
 }
 
 TEST(HostsFile, ReadsAnInventory) {

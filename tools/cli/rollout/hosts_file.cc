@@ -265,6 +265,11 @@ Result<void> check_zones(const HostsFile& file, const std::vector<std::size_t>& 
   std::map<std::wstring, std::size_t> first_hosts;
   for (const auto& [i, host] : std::views::enumerate(file.hosts)) {
     if (host.zone.empty()) continue;
+    if (host.zone.starts_with('#')) {
+      return wrong_hosts_line(lines[i], shown_cell(host.zone) +
+                                            " is a comment or a spreadsheet's "
+                                            "error; name the zone, or leave it out");
+    }
     const auto [name, first] =
         *first_hosts.emplace(zone_without_spelling(host.zone, has_accents), i).first;
     if (!name.empty() && host.zone == file.hosts[first].zone) continue;
