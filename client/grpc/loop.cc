@@ -83,15 +83,16 @@ StackRange usable_stack() {
   return {.lowest = address + kInlineStack_bytes, .end = address + size};
 }
 
-// On Linux the id 0 names this thread, and the process's id its main thread.
+// Whether this thread has a lower scheduling priority than the main thread. In these Linux calls,
+// the id 0 means the calling thread, and the process id means the main thread.
 bool is_background_thread() {
   const pid_t main_thread = ::getpid();
   if (::sched_getscheduler(0) == SCHED_IDLE) return ::sched_getscheduler(main_thread) != SCHED_IDLE;
   return ::getpriority(PRIO_PROCESS, 0) > ::getpriority(PRIO_PROCESS, main_thread);
 }
 
-// False for a thread that is short of stack, or a fiber, whose stack size is unknown. Also false if
-// the thread had a low priority at its first call, since all clients would wait for it.
+// Whether this thread may run the loop's tasks. It needs enough stack, which rules out fibers. It
+// must not have had a low priority at its first call, since all clients would wait for it.
 bool can_run_inline() {
   thread_local const StackRange stack = is_background_thread() ? StackRange() : usable_stack();
   const auto here = reinterpret_cast<std::uintptr_t>(__builtin_frame_address(0));

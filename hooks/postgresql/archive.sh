@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# Keeps the WAL archive whole when the primary changes, or reports that it is not. Under `archive_mode = on` a standby
-# archives nothing, so a file that the primary has not archived by the end of its term would be missing for good.
+# Keeps the WAL archive complete when the primary changes, or reports a gap. Under `archive_mode = on` a standby archives nothing, so a
+# file that the primary has not archived by the end of its term would be missing for good.
 
-# Archiving one file may take this long. That is less than a hook's default time limit, so that the hook can still report the cause.
+# The time limit for archiving one file. It is shorter than a hook's default time limit, so that the hook can still report the cause.
 ARCHIVE_TIMEOUT_S=50
 
 is_archiving() { may_set archive_mode && [[ $(setting archive_mode) == on && (-n $(setting archive_command) || -n $(setting archive_library)) ]]; }
@@ -17,14 +17,14 @@ list_unarchived() {
 
 archive_failures() { sql 'SELECT failed_count FROM pg_stat_archiver' 2> /dev/null || echo 0; }
 
-# Waits until the archiver has taken the files that wait now. Fails if the archiver fails, hangs or exits before that.
+# Waits until the archiver has archived the files that are pending now. Fails if the archiver fails, hangs or exits first.
 await_archiver() {
   local file since failures archiver found
   list_unarchived
   ((${#unarchived[@]} > 0)) && is_archiving || return 0
   find_background archiver
   archiver=${found[0]:-}
-  # After a failure, the archiver sleeps for a minute.
+  # Wake the archiver, which sleeps for a minute after a failure.
   kill -USR1 "$archiver" 2> /dev/null || true
   for file in "${unarchived[@]}"; do
     read_clock && since=$now failures=$(archive_failures)
@@ -48,17 +48,17 @@ archive_file() {
   [[ -n $command ]] && run env -C "$data" timeout "$ARCHIVE_TIMEOUT_S" sh -c "${command//$'\1'/%}" >&2 < /dev/null
 }
 
-# The checks repeat this note as a warning.
+# Logs the message $1, and saves it in the state file $2. The checks report that file as a warning.
 note_archive_gap() {
   say "$1"
   write_file "$state/$2" <<< "$1; take a new base backup, and then delete $state/$2"
 }
 
-# Whether this server has been the primary since it last followed. The note outlasts a start as a standby.
+# Whether this server has been the primary since it last followed a leader. The file has-led remains after a start as a standby.
 # Call read_control first.
 was_primary() { [[ -e $state/has-led ]] || had_state '^(in production|shut down|shutting down)$'; }
 
-# For a server that has just replaced the primary. If the former primary has not shut down cleanly, some of its WAL may be unarchived.
+# Records a possible gap in the archive after a promotion. A former primary that did not shut down cleanly may have unarchived WAL.
 note_archive_doubt() {
   local former file fork
   may_set archive_mode || return 0
@@ -70,8 +70,8 @@ note_archive_doubt() {
   note_archive_gap "the archive may lack the last WAL of timeline $former, unless its primary comes back" "archive-doubt-$former"
 }
 
-# Whether the leader has left the timeline of the file $1 before that file's end. The archive needs no such file, and a
-# standby that restores it would replay WAL that the leader lacks. $2 is the leader's history.
+# Whether the leader's timeline branched off before the end of the WAL file $1. $2 is the leader's timeline history. The file must then
+# not be archived, because a standby that restores it would replay WAL that the leader lacks.
 is_abandoned() {
   local fork size=${control[Bytes per WAL segment]}
   [[ $1 =~ ^[0-9A-F]{24}$ ]] || return 1
@@ -96,7 +96,7 @@ complete_archive() {
       if is_abandoned "$file" "$leader_history"; then continue; fi
       if ! archive_own_file "$file" "$gap_at"; then
         [[ -n $gap_at ]] || note_archive_gap "the archive has a gap from $file on" archive-gap
-        # The archive may have refused only this file, as a duplicate. But a broken archive must not keep the server down for long.
+        # Try the next files, as the archive may have refused only this one as a duplicate. Give up after 10 s, because the server is down meanwhile.
         if read_clock && ((now - ${gap_at:=$now} < 10)); then continue; fi
         break
       fi
@@ -104,17 +104,17 @@ complete_archive() {
       say "has archived $file"
       report progress
     done
-    # This slot tells the new primary to end the warning of note_archive_doubt. A user who may only replicate can leave no other message.
-    # The slot keeps no WAL, and the primary's next check drops it.
+    # Creating this slot tells the new primary to clear the warning of note_archive_doubt. A user with only the replication permission
+    # has no other way to send a message. The slot keeps no WAL, and the primary's next check drops it.
     if read_control && read_last_record; then
       ask_walsender "CREATE_REPLICATION_SLOT conclave_archived_$timeline PHYSICAL" > /dev/null 2>&1 || true
     fi
   fi
 }
 
-# pg_rewind copies the leader's .ready marks for the WAL files that wait for its archiver. If this server led again, its archiver would store those
-# files a second time, and a command that refuses to overwrite would block the archiver for good. So the marks move to the folder `inherited`.
-# A file without any mark would be archived too, so each file before the position $1 is marked as done. Call read_control first.
+# pg_rewind copies the leader's .ready files, which mark WAL that waits for the archiver. If this server led again, it would archive that WAL twice,
+# and a command that refuses to overwrite would block the archiver for good. So this moves the .ready files to the folder `inherited`. Unmarked WAL
+# would be archived too, so each WAL file before the position $1 is marked as done. Call read_control first.
 set_leaders_files_aside() {
   local file current unmarked=() size=${control[Bytes per WAL segment]}
   may_set archive_mode || return 0
@@ -131,8 +131,8 @@ set_leaders_files_aside() {
     "$data/pg_wal/archive_status" "$state/inherited" "${unarchived[@]}" "${unmarked[@]}"
 }
 
-# For a primary. Its predecessor may have died before it had archived the inherited files, so each gets one attempt. A failure usually
-# means that the archive has the file. If it does not, the warning of note_archive_doubt stands.
+# Tries once to archive each WAL file listed in `inherited`, because the former primary may have died before archiving it. A failure
+# usually means that the archive already has the file. If the file is really missing, the warning of note_archive_doubt remains.
 archive_inherited_files() {
   local file
   for file in "$state"/inherited/*.ready; do

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 # Carries out the plan `clone`; see plan.sh.
 
-# Sets `mappings`, the flags with which pg_basebackup puts each tablespace beside this host's directory for it. The present tablespaces then
-# stay whole until the clone is complete. If a directory has another server's files, pg_basebackup gets that directory, and refuses it.
+# Sets `mappings`, the pg_basebackup flags that put each cloned tablespace beside this host's existing one, which stays intact until the clone is
+# complete. If a tablespace directory has another server's files, the flag names that directory itself, so that pg_basebackup refuses it.
 map_tablespaces() {
   local ours id theirs location
   ours=$(tablespaces_of "$data")
@@ -30,14 +30,14 @@ install_tablespaces() {
   done
 }
 
-# Prints the free space of all file systems that a clone would use, without the room in which move_aside keeps a linked WAL directory.
+# Prints the free space of all file systems that a clone would use, minus the space that move_aside needs to copy a linked WAL directory.
 room_for_clone_kb() {
   { df -k --output=target,avail "$state" "${clone_disks[@]}" 2> /dev/null || true; } |
     awk -v wal="${wal:+$(run du -sk "$wal/" 2> /dev/null)}" 'NR > 1 { free = $NF; $NF = ""; if (!seen[$0]++) sum += free } END { printf "%.0f\n", sum - wal }'
 }
 
-# Each attempt forces a checkpoint on the leader. So a clone that did not fit is begun again only when there is room, or
-# after an hour, in which the database may have shrunk.
+# After a clone has run out of space, this fails until there is enough space, because each attempt forces a checkpoint on the leader.
+# After an hour it allows another attempt, because the database may have shrunk.
 check_room() {
   local needs_kb
   [[ -n $(run find "$state/clone-size" -mmin -60 ! -newermt '+1 minute' 2> /dev/null) ]] || return 0
@@ -50,7 +50,7 @@ check_room() {
 take_base_backup() {
   local output backup line cause='' copied_kb=0 needs_kb=0 free_kb names flags=("${mappings[@]}")
   free_kb=$(room_for_clone_kb)
-  # With `*` among its standbys, the leader would let an unfinished clone confirm commits. Without a slot, pg_basebackup confirms none.
+  # If synchronous_standby_names matches this connection, as `*` does, the unfinished clone could confirm commits. --no-slot prevents that.
   if ! names=$(ask_walsender 'SHOW synchronous_standby_names' 2> /dev/null) || names_replica "${names//[$'\t\n']/ }" conclave; then
     flags+=(--no-slot)
   fi
@@ -64,7 +64,7 @@ take_base_backup() {
       copied_kb=${BASH_REMATCH[1]} needs_kb=$((BASH_REMATCH[2] > needs_kb ? BASH_REMATCH[2] : needs_kb))
       if ((needs_kb > free_kb)); then kill "$backup" 2> /dev/null || true; fi
     elif [[ $line == *'No space left'* || $line == *'quota exceeded'* ]]; then
-      # The WAL has needed further room, or one of several disks is too small.
+      # The disk filled up despite the estimate: the WAL needed more space, or one of several disks is too small.
       needs_kb=$((needs_kb > free_kb ? needs_kb : free_kb + free_kb / 10 + 1))
     elif [[ -z $cause && $line == *error:* ]]; then
       cause=$line
@@ -91,7 +91,7 @@ discard_clone() {
 
 print_system_of() { local data=$1 && has_data && read_control && echo "$system"; }
 
-# Lets the operator's command fill the directory $1. Its output may have secrets, so that goes only to the log.
+# Runs PG_CLONE_COMMAND to fill the directory $1. The command's output may contain secrets, so it goes only to the log.
 restore_backup() {
   local cause='' found location free_kb
   # The command writes tablespaces to their final places.
@@ -119,11 +119,11 @@ restore_backup() {
   run touch "$1/conclave-catching-up"
 }
 
-# The lines that initdb writes into every postgresql.conf. They are no choice of this host's operator.
+# The lines that initdb writes into every postgresql.conf. They do not count as the operator's own settings.
 INITDB_LINES='^(max_connections = 100|shared_buffers = 128MB|max_wal_size = 1GB|min_wal_size = 80MB)\b|^((log_)?timezone|datestyle|lc_|default_text_search)'
 
-# Prints the lines of postgresql.auto.conf that the clone $1 takes from the leader. A new server gets the settings for which it has no
-# value of its own. A server that had the database before ($2 is its identifier) gets only the restore_command that a backup needs.
+# Prints the lines of the leader's postgresql.auto.conf that the clone $1 keeps. A new server keeps the settings for which it has no value of its own.
+# If the server had the same database before ($2 is its former identifier), it keeps only the restore_command that a backup needs.
 list_inherited_settings() {
   local config=${config/#"$data"/$state/settings} configuration own line name
   read_configuration
@@ -179,7 +179,7 @@ clone() {
   is_empty "$data" || save_links
   find_wal_directory
   map_tablespaces
-  # A replica that still streams would confirm commits that its clone lacks.
+  # Stop the replica first, or it would go on confirming commits that the clone lacks.
   if [[ -e $state/rebuild ]]; then stop_server; identify_leader; fi
   check_room
   if [[ -n ${PG_CLONE_COMMAND:-} ]]; then

@@ -3,8 +3,8 @@
 
 COMMAND_PATIENCE_S=10
 
-# Runs the shell command $1 as the server would: as its user, in its directory and with its environment. Fails, and sets `result`, only
-# if PostgreSQL would take the outcome for fatal, which is a signal or a status above 125. The output may have secrets.
+# Runs the shell command $1 with the server's user, directory and environment. Fails, and sets `result`, only on a signal or a status
+# above 125, which PostgreSQL treats as fatal. The command's output may contain secrets.
 is_survivable() {
   read_clock
   local began=$now
@@ -15,8 +15,8 @@ is_survivable() {
   read_clock && ((result <= 125 || now - began >= COMMAND_PATIENCE_S))
 }
 
-# Asks for the history of a timeline that does not exist, as each promotion does. For a history, PostgreSQL too gives %r a name
-# before all WAL, so that a command which also cleans up removes nothing.
+# Tests the restore_command $1 by requesting a timeline history that does not exist, as each promotion does. Like PostgreSQL, this
+# replaces %r with a file name that sorts before all WAL, so that a command that also cleans up removes nothing.
 can_restore() {
   local command=${1//%%/$'\1'} target=pg_wal/pgsql_tmp.conclave-history status=0
   command=${command//%p/$target}
@@ -27,7 +27,7 @@ can_restore() {
   return "$status"
 }
 
-# For a command that must not be run. If it is one program with arguments, this looks for that program.
+# Checks that the program of the command $1 exists, without running the command. Passes if the command is more than one program with arguments.
 has_program() {
   [[ $1 != *[\;\&\|$'\n']* && $1 =~ ^\ *([[:alnum:]_./+-]+)(\ |$) ]] || return 0
   is_survivable "found=\$(command -v -- ${BASH_REMATCH[1]}) || exit 127; case \$found in */*) test -x \"\$found\" || exit 126; esac"

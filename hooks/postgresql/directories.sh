@@ -11,7 +11,7 @@ is_empty() { [[ -z $(run find "$1/" -mindepth 1 -print -quit 2> /dev/null) ]]; }
 
 has_no_processes() { [[ -z $(processes) ]]; }
 
-# Renames the directory $1, in which no server can start, to $2. A start that is about to fail may still have it open.
+# Renames the data directory $1 to $2. Starts are already blocked, but a server that is about to fail its start may still have the directory open.
 move_directory() {
   run mv -T "$1" "$2"
   local data=$2
@@ -19,7 +19,7 @@ move_directory() {
   run rm -f "$2/postmaster.pid"
 }
 
-# Passes the entries of the directory $1 to find's further arguments. At the top of a disk, lost+found belongs to root.
+# Runs find on the entries of the directory $1, with the further arguments. Skips lost+found, which belongs to root.
 find_entries() { run find "$1/" -mindepth 1 -maxdepth 1 ! -name lost+found "${@:2}"; }
 copy_entries() { find_entries "$1" -exec cp -a --reflink=auto -t "$2" {} + && find_entries "$2" -exec sync "$2" {} +; }
 
@@ -36,7 +36,7 @@ while_filling() {
   wait "$job"
 }
 
-# Saves the directory $1 with its tablespaces and its WAL. Otherwise a server that is started on it would write into the live ones.
+# Saves the data directory $1 under another name, with its tablespaces and WAL. Otherwise a server started on it would write into the live files.
 move_aside() {
   local suffix link location wal=
   # A linked WAL directory is often a mount point, so its files are copied.
@@ -86,7 +86,7 @@ save_links() {
   run find "$data" -maxdepth 2 ! -readable ! -type l -prune -o -type l \( -name pg_wal -o -path '*/pg_tblspc/*' \) -exec cp -P -t "$state/links" {} +
 }
 
-# A rewind and a clone both bring the leader's files. This host's own files wait in the state directory meanwhile.
+# Saves this host's own files, such as settings and logs, in the state directory. A rewind or a clone would replace them with the leader's.
 save_own_files() {
   local folder
   run rm -rf "$state/settings"
@@ -101,14 +101,14 @@ save_own_files() {
   run find "$state/settings" -type f,d -exec sync "$state" {} +
 }
 
-# Removes the entries of the directory $1 for which this host has saved its own.
+# Removes each entry of the directory $1 that save_own_files has saved a version of.
 remove_own_files() {
   { run find "$state"/{settings,logs} -mindepth 1 -maxdepth 1 -printf '%f\0' 2> /dev/null || true; } | run env -C "$1" xargs -r0 rm -rf --
 }
 
 restore_own_files() { remove_own_files "$1" && { [[ ! -d $state/settings ]] || run cp -a "$state/settings/." "$1"; }; }
 
-# Makes the directory $1 the data directory. The server cannot start yet, because it may have settings with which it would promote itself.
+# Makes the directory $1 the data directory. Starts stay blocked, because the copied settings might make the server promote itself.
 install_data() {
   restore_own_files "$1"
   if [[ -d $state/logs ]]; then find_entries "$state/logs" -exec mv --backup=numbered -t "$1" {} +; fi

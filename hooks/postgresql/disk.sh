@@ -1,14 +1,14 @@
 # shellcheck shell=bash disable=SC2034  # The hooks use the variables.
-# Notices a disk that is full or hangs. PostgreSQL goes on answering queries from its cache then, but commits nothing.
+# Detects a disk that is full or hangs. With such a disk, PostgreSQL still answers queries from its cache, but commits nothing.
 
-# A disk that completes no write for this long has failed. The freeze for a snapshot is shorter.
+# A disk that completes no write for this long has failed. A file system that is frozen for a snapshot resumes sooner.
 DISK_TIMEOUT_S=30
 DISK_WARNING_S=10
 DISK_INTERVAL_S=5
-# A server with one disk gets all of `probe_disks` only this often. In between, one write is enough, and no write is needed while the
-# server's WAL position advances.
+# On a server with one disk, the full `probe_disks` runs only this often. In between, the probe is a single write, which is skipped
+# while the server's WAL position advances.
 WHOLE_PROBE_INTERVAL_S=20
-# A server is at rest once its position has stood still for this long. Its disk then hardly fills, and no commit waits for a standby's disk.
+# A server is "at rest" once its WAL position has not changed for this long. It is then probed less often, since it writes and commits nothing.
 REST_AFTER_S=12
 PROBE_INTERVAL_AT_REST_S=45
 # The usual size of a WAL file.
@@ -41,7 +41,7 @@ list_disks() {
   if [[ -L $data/pg_wal ]] || mountpoint -q "$data/pg_wal"; then disks+=("$data/pg_wal"); fi
 }
 
-# For `test_readiness`. A saved tablespace lies beside the live one; see move_aside.
+# Reports the data directories and tablespaces that move_aside has saved. A saved tablespace lies beside the live tablespace.
 note_saved_directories() {
   local link paths=("$data".saved-*)
   for link in "$data"/pg_tblspc/*; do
@@ -50,8 +50,8 @@ note_saved_directories() {
   note_saved "${paths[@]}"
 }
 
-# Writes to each of the server's disks, and prints one line: `ok COUNT`, `full DIRECTORY` or `failed CAUSE`. Base backups leave
-# files named pgsql_tmp* out.
+# Writes to each of the server's disks, and prints one line: `ok COUNT`, `full DIRECTORY` or `failed CAUSE`. The test file is named
+# pgsql_tmp*, so that base backups skip it.
 probe_disks() {
   local directory said disks
   list_disks
@@ -88,7 +88,7 @@ judge_disks() {
   fi
 }
 
-# For the monitor, which never waits for a disk. Call read_clock first. Sets `disk_report` as `judge_disks` prints it, and `is_at_rest`.
+# Probes the disks in the background for the monitor. Sets `disk_report` (the output of `judge_disks`) and `is_at_rest`. Call read_clock first.
 prober='' probed_at=-$DISK_INTERVAL_S whole_probe_at=0 probed=ok still_at='' still_since=0
 watch_disks() {
   local said waited_s=0

@@ -63,8 +63,8 @@ CHANGED_COLLATION="SELECT format($CHANGED, actual, format('the collation %I', co
 DATABASE_URIS="SELECT 'postgresql:///' || regexp_replace(encode(textsend(datname), 'hex'), '..', '%\\&', 'g') FROM pg_database
   WHERE datallowconn AND NOT datistemplate ORDER BY datname"
 
-# The libraries change only with a restart, and the catalog only with the position. Each database takes a login, so a server with
-# many databases ignores its position.
+# Checks whether a collation's version has changed. The test is repeated after a restart, which may load new libraries, and when the
+# WAL position changes. Each database costs a login, so a server with many databases does not repeat the test for a new position.
 test_collations() {
   local each text='' inputs="$pid ${position:-}" wait=$UNTIL_CHANGED_S commands=('\set ON_ERROR_STOP off' "$CHANGED_DEFAULTS")
   ! is_postponed collations "$pid" && ! is_postponed collations "$inputs" && each=$(sql "$DATABASE_URIS" 2> /dev/null) || return 0

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Gathers the facts for plan.sh, as lines NAME=VALUE. Nothing here changes a server or its data.
 
-# Returns at once, so that the caller can do other work during the login. `identify_leader` reads the answer.
+# Starts to ask the leader for its identity in the background, so that the caller can work during the login. `identify_leader` reads the response.
 identity=
 ask_identity() {
   # The first timeline has no history, so the error for that is ignored.
@@ -37,8 +37,8 @@ print_leader_facts() {
     "leader_timeline=$leader_timeline" "leader_history=${leader_history//$'\n'/;}"
 }
 
-# Sets `facts` for a standby that is running, without reading its WAL. The last record is taken to begin as late as it can, so
-# trust these facts only if they lead to the plan `stream`. Fails if the server cannot tell them. Call read_control first.
+# Sets `facts` for a running standby, without reading its WAL. The start of the last record is only an upper bound, so trust these
+# facts only if they lead to the plan `stream`. Fails if the server cannot report them. Call read_control first.
 ask_standby_facts() {
   local row file history='' segments=("$data"/pg_wal/????????????????????????)
   find_last_history
@@ -50,7 +50,7 @@ ask_standby_facts() {
     "last_start=$((row - 1))" "last_end=$row")
 }
 
-# Prints the fact $1 as yes or no, by the command that follows.
+# Prints `$1=yes` if the command in the further arguments succeeds, and otherwise `$1=no`.
 yes_or_no() { if "${@:2}"; then echo "$1=yes"; else echo "$1=no"; fi; }
 
 # Call identify_leader first. Positions are in bytes, and the lines of a timeline's history are joined by semicolons.
@@ -69,8 +69,8 @@ gather_facts() (
   printf -v file '%s/pg_wal/%08X.history' "$data" "$timeline"
   if ((timeline > 1)) && [[ -e $file ]]; then history=$(run cat "$file" | entries_of); fi
   printf '%s\n' "timeline=$timeline" "history=${history//$'\n'/;}" "last_start=$last_start" "last_end=$last_end"
-  # The control file forgets the role when somebody starts the server as a standby. The note is out of date if it is from an
-  # earlier timeline, or if the data have been replaced since.
+  # After a start as a standby, the control file no longer shows that the server was the primary, so use the file has-led. Ignore
+  # has-led if it is from an earlier timeline, or if the data have been replaced since.
   [[ ! -e $data/backup_label && $state/has-led -nt $data/backup_label.old ]] || return 0
   local led_at began=0/0
   [[ -z $history ]] || began=${history##* }
@@ -79,7 +79,7 @@ gather_facts() (
   fi
 )
 
-# This takes another connection, so it is asked only before a rewind and in a stall. An archive may have older WAL.
+# Prints the leader's oldest WAL position, unless an archive may have older WAL. It costs a connection, so it runs only before a rewind or in a stall.
 gather_oldest_wal() (
   [[ -z $(setting restore_command) ]] && read_control || return 0
   local oldest size=${control[Bytes per WAL segment]}
@@ -88,8 +88,8 @@ gather_oldest_wal() (
   [[ ! $oldest =~ ^[0-9A-F]{16}$ ]] || echo "leader_oldest_wal=$(((16#${oldest:0:8} << 32) + 16#${oldest:8} * size))"
 )
 
-# For a standby at which no WAL arrives. Only its log since `mark_log` shows that it asks for deleted WAL if the archive
-# lacks that WAL too, if PGUSER may not list the leader's WAL, or if a rewind has brought newer WAL after a gap.
+# Prints the facts for a standby that receives no WAL. It also counts the log's requests for deleted WAL, which are the only evidence
+# in three cases: the archive lacks the WAL too, PGUSER may not list the leader's WAL, or a rewind has brought newer WAL after a gap.
 gather_stall() {
   echo is_stalled=yes
   echo "refused_requests=$(recent_log | grep -c 'WAL segment .* has already been removed')"

@@ -11,14 +11,14 @@
 # PID is a process that lives as long as the conclave that would demote this server. After a power cut, or once that
 # conclave has been killed, the link leads nowhere. No setting is involved, and base backups leave postmaster.opts out.
 #
-# A service manager may start the server at any moment. So a hook that needs the server to stay down puts the same link there,
-# without a permit, before it stops the server. Only `boot_as_standby` removes the link.
+# A service manager may start the server at any moment. So a hook that needs the server to stay down first creates the postmaster.opts
+# link without the `permit` link, and then stops the server. Only `boot_as_standby` removes the postmaster.opts link.
 
 is_guarded() { [[ -L $data/postmaster.opts ]]; }
 # In a container, root may not look into the processes of other users.
 has_permit() { [[ -d $state/permit ]] || { [[ -L $state/permit ]] && ((EUID == 0)) && run test -d "$state/permit"; }; }
 
-# Sets `guardian` to the process that will run on-demote. Without conclave, that is up to whoever has called this hook.
+# Sets `guardian` to the process that will run on-demote. If the hook runs without conclave, `guardian` is the hook's caller.
 find_guardian() {
   local name letter parent=$PPID
   while guardian=$parent && read_process "$guardian"; do
@@ -38,12 +38,12 @@ watch_guardian() {
 grant_permit() {
   local terms=("$state"/term.*)
   [[ -d ${terms[0]} ]] || return 1
-  # Only a process of the server's own user lets the server look into its directory.
+  # The link points into /proc/PID/cwd, which the server can read only if the process belongs to the server's own user.
   "${as_owner[@]}" env -C "$state" setsid cat < <(watch_guardian "$1" "${terms[0]}") > /dev/null 2>&1 &
   run ln -sfn "/proc/$!/cwd/${terms[0]##*/}" "$state/permit" && within 5000 has_permit
 }
 
-# Ends the permit without writing to the disk.
+# Blocks further starts by killing the process that the `permit` link points to. This needs no write to the disk.
 end_permit() {
   has_permit && [[ $(readlink "$state/permit") =~ ^/proc/([0-9]+)/ ]] || return 0
   local holder=${BASH_REMATCH[1]}
@@ -52,7 +52,7 @@ end_permit() {
   within 1000 is_dead "$holder"
 }
 
-# The server's options stay in the state directory, because `pg_ctl restart` needs them.
+# Removes the `permit` link. postmaster.opts is kept in the state directory, because `pg_ctl restart` needs it.
 revoke_permit() {
   local terms=("$state"/term.*)
   [[ -d ${terms[0]} || -L $state/permit ]] || return 0
@@ -60,13 +60,13 @@ revoke_permit() {
     "$state" "${terms[0]}"
 }
 
-# Call this before standby.signal disappears.
+# Sets up the links that let the server start only during this term. Call this before standby.signal is removed.
 raise_guard() {
   local guardian options name
   revoke_permit
   if is_guarded; then options=$state/postmaster.opts; else options=$data/postmaster.opts; fi
   read -r -n 8 name < /proc/sys/kernel/random/uuid
-  # `pg_ctl restart` reads the file. It need not be durable, because a power cut ends the term.
+  # Copy postmaster.opts, which `pg_ctl restart` reads. The copy need not be durable, because a power cut ends the term.
   run_script 'mkdir "$1"; cat "$2" > "$1/postmaster.opts" 2> /dev/null || true' "$state/term.$name" "$options"
   find_guardian
   grant_permit "$guardian" || fail "$owner cannot follow the link $state/permit"

@@ -38,27 +38,27 @@ QUIET_S=5
 # A commit carries the time of the primary's clock, so its age is measured by that clock.
 PRIMARY_NOW="(SELECT last_msg_send_time + (now() - last_msg_receipt_time) FROM pg_stat_wal_receiver)"
 
-# With the default delay of 30 s, PostgreSQL ends such a query by itself.
+# Whether a query has blocked the replay for 10 s. A max_standby_streaming_delay of up to 30 s is ignored, as PostgreSQL then ends the query itself.
 REPLAY_IS_BLOCKED="EXISTS (SELECT FROM pg_stat_activity startup WHERE backend_type = 'startup' AND $STARTUP_WAITS_FOR_QUERY
   AND current_setting('max_standby_streaming_delay')::interval NOT BETWEEN '0 s' AND '30 s'
   AND coalesce(pg_last_xact_replay_timestamp(), '-infinity') < coalesce($PRIMARY_NOW, 'infinity') - interval '10 s'
   AND EXISTS (SELECT FROM pg_stat_activity WHERE xact_start < now() - interval '10 s' OR state = 'disabled'))"
 
-# Nobody reads a slot on a former primary. On the primary, a consumer may be away until its WAL exceeds the usual amount.
-# Only PostgreSQL 17 has the column `synced`, which marks its own copies of the primary's slots.
+# Lists the unused slots that keep WAL. On the primary, a slot counts only once it keeps more WAL than wal_keep_size and max_wal_size.
+# On a standby, every inactive slot counts, except the copies of the primary's slots that PostgreSQL 17 marks as `synced`.
 IDLE_SLOTS="SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_get_replication_slots() slot
   WHERE NOT active AND restart_lsn IS NOT NULL AND CASE WHEN pg_is_in_recovery() THEN to_jsonb(slot) ->> 'synced' IS DISTINCT FROM 'true'
     ELSE pg_current_wal_lsn() - restart_lsn >
       greatest(pg_size_bytes(current_setting('wal_keep_size')), pg_size_bytes(current_setting('max_wal_size'))) END"
 
-# The first error in the configuration files. A value that only waits for a restart is listed as an error too, and is left out.
-# So is one that only this session refuses, because the session is in a transaction, or its database lacks the named object.
+# The first error in the configuration files. This skips two false errors: a value that only needs a restart, and a value that only
+# this session refuses, because the session is in a transaction or its database lacks the named object.
 SETTINGS_ERROR="SELECT (SELECT translate(sourcefile || ', line ' || sourceline || ': ' || error, chr(10), ' ') FROM pg_file_settings file
   WHERE error IS NOT NULL AND sourcefile IS NOT NULL AND concat(name, '=', setting) !~* '^default_(tablespace|text_search_config|table_access_method)=.'
     AND concat(name, '=', setting) !~* '^transaction_(isolation=(serializable|repeatable read|read uncommitted)|deferrable=(on|off|true|false))\$'
     AND (SELECT context FROM pg_settings WHERE name = lower(file.name)) IS DISTINCT FROM 'postmaster' ORDER BY seqno LIMIT 1)"
 
-# Prints what keeps the running server from taking the setting $1 from its files, if that is known.
+# Prints why the running server ignores the files' value of the setting $1, if the cause is known.
 explain_ignored_reload() {
   if is_on_command_line "$1"; then echo "$1 is on the server's command line"; else sql "$SETTINGS_ERROR" 2> /dev/null || true; fi
 }
@@ -68,7 +68,7 @@ REPLICA_NAME="CASE WHEN pg_is_in_recovery() AND current_setting('recovery_min_ap
   btrim(substring(current_setting('primary_conninfo') FROM 'application_name=(''[^'']*''|[^ ]+)'), chr(39)),
   nullif(current_setting('cluster_name'), ''), 'walreceiver') END"
 
-# What changes slowly. `read_details` parses the row. The functions cost less than the views that are built on them.
+# Queries the state that changes slowly. `read_details` parses the row. It calls functions, which cost less than the corresponding views.
 DETAILS_QUERY="SELECT CASE WHEN pg_is_in_recovery() THEN $REPLAY_IS_BLOCKED END,
   CASE WHEN pg_is_in_recovery() THEN (SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup') END, ($IDLE_SLOTS),
   (SELECT string_agg(substr(slot_name, 19), ' ') FROM pg_get_replication_slots() WHERE slot_name ~ '^conclave_archived_[0-9]+\$'),
@@ -97,7 +97,7 @@ list_future_acknowledgers() {
         WHERE lower(name) = 'synchronous_standby_names' AND name <> '${ALONE_LINE%% *}' ORDER BY seqno DESC LIMIT 1), chr(9) || chr(10), '  '),
       ' ', (SELECT string_agg(chr(9) || application_name, '') FROM (SELECT DISTINCT client_addr, application_name FROM $live) live))"; then
     IFS=$'\t' read -ra fields <<< "$row"
-    # Without such a setting, no commit will wait.
+    # If the operator has set no synchronous_standby_names, no commit will wait for a replica.
     [[ ${fields[0]:-} == *[!\ ]* ]] || return 0
     for each in "${fields[@]:1}"; do
       if names_replica "${fields[0]}" "$each"; then count=$((count + 1)); fi
@@ -106,17 +106,17 @@ list_future_acknowledgers() {
   echo "acknowledgers $count"
 }
 
-# Whether the primary's commits wait in vain. Call read_state and read_details first.
+# Whether the primary's commits hang because too few synchronous replicas are connected. Call read_state and read_details first.
 lacks_acknowledgers() { [[ $in_recovery == f && -n $standby_names ]] && ((synchronous_count < ${CONCLAVE_COPIES:-1} - 1)); }
 
-# A replica whose name is not in the leader's synchronous_standby_names acknowledges no commit. Whoever sets PGAPPNAME has chosen
-# the name, and may want that. Call read_state and read_details first.
+# Whether this replica's name may be missing from the leader's synchronous_standby_names by mistake. Such a replica acknowledges no
+# commit. A name that is set with PGAPPNAME counts as deliberate. Call read_state and read_details first.
 may_be_left_out() {
   ((${CONCLAVE_COPIES:-1} > 1)) && [[ -z ${PGAPPNAME:-} && -n $replica_name ]] && ! names_replica "$standby_names" "$replica_name"
 }
 
-# dpkg restarts only a server that Debian's unit has started. Any other primary fails its check to cause a failover, if that loses no commit and leaves
-# enough copies. Call read_state and read_details first.
+# Whether the primary should fail its check to cause a failover, because its program was replaced. dpkg restarts only a server that
+# Debian's unit has started. The failover must lose no commit, and leave enough copies. Call read_state and read_details first.
 should_make_way() {
   [[ -n $is_replaced ]] && ((${CONCLAVE_COPIES:-1} >= 2 && senders >= CONCLAVE_COPIES)) && ! is_being_installed &&
     ! is_alone "$standby_names" && [[ -z $(judge_copies "$CONCLAVE_COPIES" "$commit_level" "$standby_names") ]]
@@ -145,7 +145,7 @@ list_copies() {
     echo "warning [foreign_stream] \"$foreign_name\" confirms commits but is no replica, so a crash can leave no primary;" \
       "let synchronous_standby_names match only the candidates"
   elif [[ -n ${commit_level:-} && -n $exempted ]] && ((wanted > 1)); then
-    # Such sessions have chosen to risk their last commits. But while replicas are missing, the setting is a way to go on alone.
+    # Sessions that turn synchronous_commit off have accepted the risk. But while replicas are missing, their commits have only one copy.
     if lacks_acknowledgers; then
       copies=1
       echo "warning [commits_alone] too few replicas are connected, and commits go on without them, because synchronous_commit is off for $exempted"
@@ -175,8 +175,8 @@ judge_settings() {
   fi
 }
 
-# Fails for a standby that is delayed on purpose, because its promotion would apply at once what it is meant to hold back. A former
-# primary that has followed nobody holds nothing back.
+# Fails for a standby with recovery_min_apply_delay, because a promotion would apply the delayed WAL at once. A former primary that has
+# not followed another server yet has no delayed WAL, and passes.
 check_not_delayed() {
   local name=recovery_min_apply_delay delay=
   [[ -e $data/standby.signal && ! -e $state/has-led ]] || return 0
@@ -197,7 +197,7 @@ judge_replay() {
   fi
 }
 
-# The replay waits for queries that it would disturb. Only a lock tells which sessions those are.
+# Terminates the sessions that block the replay. The blocking sessions can be identified only if the conflict is about a lock.
 end_conflicting_sessions() {
   local row
   ask_server "SELECT count(pg_terminate_backend(session.pid)) FROM pg_stat_activity session, pg_stat_activity startup
@@ -228,7 +228,7 @@ find_obstacles() {
   for name in "${changed[@]}"; do
     if is_on_command_line "$name"; then obstacles+=("$name is on the server's command line, where the hooks cannot change it; move it to a file [command_line]"); fi
   done
-  # For root, only an immutable file or a read-only mount fails this test.
+  # Root can write to any file, unless the file is immutable or on a read-only mount.
   if ((EUID == 0)) && [[ -e $data/postgresql.auto.conf && ! -w $data/postgresql.auto.conf ]]; then
     obstacles+=("the hooks cannot change $data/postgresql.auto.conf; make it writable [read_only_settings]")
   fi
@@ -272,7 +272,7 @@ list_warnings() {
   fi
   for text in "${obstacles[@]}"; do "$@" "warning $text"; done
   for note in "$state"/{left-out,lost-slots,archive-gap,archive-doubt-*}; do
-    # Root would follow a link, and publish the first line of any file.
+    # Skip symbolic links below. Otherwise root could be made to publish the first line of any file.
     kind=${note##*/}
     kind=${kind/#archive-doubt-*/archive-doubt}
     if [[ -f $note && ! -L $note ]] && read -r text < "$note"; then "$@" "warning [${kind//-/_}] $text"; fi

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Connects to the leader's server. First call parse_leader, and set `connection_options` from list_connection_options.
 
-# The WAL receiver looks its password up under this database, whatever primary_conninfo names.
+# The WAL receiver looks up its password under the database name `replication`, whatever primary_conninfo says.
 AS_RECEIVER='dbname=replication replication=true'
 
 on_leader() { PGHOST=$leader_host PGPORT=$leader_port PGAPPNAME=conclave PGOPTIONS=$SESSION_OPTIONS run "$bin/$1" "${@:2}"; }
@@ -30,7 +30,7 @@ parameter() {
   if [[ -n $value ]]; then printf " %s='%s'" "$1" "${value//\'/\\\'}"; fi
 }
 
-# Notes whether the leader's synchronous_standby_names lacks this replica; see may_be_left_out. The checks repeat the note as a warning.
+# Records whether this replica is missing from the leader's synchronous_standby_names; see may_be_left_out. The checks report this as a warning.
 # Call read_state and read_details first.
 note_if_left_out() {
   local replica_name=$1 names=
@@ -43,7 +43,7 @@ note_if_left_out() {
   fi
 }
 
-# Sets `server_variables` to the variables that change the running server's logins, and that the hooks neither share nor override.
+# Sets `server_variables` to the running server's environment variables that affect its logins, except those that the hooks share or override.
 server_variables=() variables_of=''
 find_server_variables() {
   local each name all=()
@@ -58,8 +58,8 @@ find_server_variables() {
   done
 }
 
-# Logs in at the server $1 as its replica would, and takes that server for the leader from now on. Sets `peer_archive_mode` and
-# `peer_names`, its synchronous_standby_names, or else fails and sets `problem`. A caller that has just logged in gives both as $2.
+# Logs in to the server $1 as a replica would. Later calls treat $1 as the leader. Sets `peer_archive_mode`, and `peer_names` to its
+# synchronous_standby_names. On failure it sets `problem`. A caller that has just logged in can pass both values as $2.
 # shellcheck disable=SC2034  # The callers use the variables.
 try_replication() {
   local said=${2:-} password=${PGPASSFILE:-${HOME:-}/.pgpass}
@@ -100,7 +100,7 @@ would_get_acknowledgers() {
   IFS='|' read -r its_level its_name < <(ask_leader "SELECT $COMMIT_LEVEL, $REPLICA_NAME" 2> /dev/null) || true
   count_copies "$its_level" "$peer_names"
   for each in "${lines[@]:1}"; do
-    # That server cannot acknowledge its own commits, but another may have the same name.
+    # The server $1 cannot acknowledge its own commits. Skip its name only once, because another server may have the same name.
     if [[ $each == "$its_name" ]]; then its_name=; elif names_replica "$peer_names" "$each"; then count=$((count + 1)); fi
   done
   problem="too few servers could acknowledge the commits of $1; name every machine in synchronous_standby_names there, also \"$own_name\""

@@ -3,7 +3,7 @@
 # started in between runs the old program, which may be unable to load the new libraries.
 
 is_being_installed() {
-  # An older file is left from an installation that was interrupted.
+  # A .dpkg-new file that is older than a minute is left from an interrupted installation, and does not count.
   if [[ -e $bin/postgres.dpkg-new && -n $(find "$bin/postgres.dpkg-new" -cmin -1 2> /dev/null) ]]; then return 0; fi
   [[ $bin == /usr/lib/postgresql/* ]] && compgen -G '/var/lib/dpkg/updates/[0-9]*' > /dev/null &&
     [[ $(dpkg-query -W -f '${db:Status-Status}' "postgresql-$version" 2> /dev/null) == half-* ]] && pidof -q dpkg

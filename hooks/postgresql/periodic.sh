@@ -4,23 +4,23 @@
 
 TEST_INTERVAL_S=60
 RETEST_INTERVAL_S=8
-# A change of roles goes first.
+# Delay the first test, so that it does not slow down a change of roles.
 FIRST_TEST_DELAY_S=5
 POSTPONEMENT_MAX_S=600
 
-# For `test_readiness`. The further arguments become a warning once every test for $1 seconds has found them. With 0 they count at
-# once, and cause no further tests.
+# Records a problem that `test_readiness` has found. The text after $1 becomes a warning once every test for $1 seconds has found the
+# problem. If $1 is 0, the warning appears at once, and causes no extra tests.
 finding() {
   local text="${*:2}"
   findings+="$1 ${text//[$'\r\n']/ }"$'\n'
 }
 
-# Some tests burden other hosts. For example, a wrong password can get this host banned. The longer the result of such a test stays
-# the same, the longer its next run is postponed. Each has an entry "SINCE DUE INPUTS [FINDING]" under its name, which must be one word.
+# Some tests burden other hosts. For example, a wrong password can get this host banned. So such a test runs less often the longer its
+# result stays the same. This maps each test's name, which must be one word, to "SINCE DUE INPUTS [FINDING]".
 declare -A postponed=()
 
-# Notes that the test $1 has run with the inputs $2. It waits $4 seconds, or $3 percent of its result's age if that is given and less.
-# $5 is its finding.
+# Records that the test $1 has run with the inputs $2 and the finding $5, and postpones its next run by $4 seconds. If $3 is given, the
+# delay is at most $3 percent of the time for which the result has been unchanged.
 postpone() {
   local since inputs found wait text=${5:-}
   read -r since _ inputs found <<< "${postponed[$1]:-}"
@@ -66,8 +66,8 @@ take_findings() {
   for text in "${!still_found[@]}"; do found_since[$text]=${still_found[$text]}; done
 }
 
-# Sets `readiness_warnings` to lines for the report. The arguments are the role, the leader, and anything else whose change calls for a test.
-# The tests get `peers`, the servers that this server might have to follow. Without CONCLAVE_CANDIDATES, that is the leader. Call read_clock first.
+# Sets `readiness_warnings` to lines for the report. The arguments are the role, the leader, and any other value whose change should trigger a test.
+# `peers` lists the servers that this server might have to follow: CONCLAVE_CANDIDATES, or else the leader. Call read_clock first.
 watch_readiness() {
   local findings=
   peers=()
@@ -90,7 +90,7 @@ watch_readiness() {
   fi
 }
 
-# For `test_readiness`. Nothing removes saved data, so those of the paths $@ that exist become a note. They are measured only when the list changes.
+# Reports which of the saved copies $@ exist, because nothing removes them automatically. Their size is measured only when the list changes.
 note_saved() {
   local each saved=() key
   for each; do if [[ -e $each ]]; then saved+=("$each"); fi; done

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# When is the data directory replaced? This file decides that. It reads no file and asks no server.
+# Decides whether a follower's data directory is kept, rewound or replaced. This file reads no file and asks no server.
 #
 # `plan_following` reads the lines NAME=VALUE that facts.sh prints, and prints one of these plans:
 #
@@ -8,7 +8,7 @@
 #   clone REASON      A copy of the leader replaces the directory, which is kept under another name.
 #   refuse REASON     Nothing changes.
 #
-# A fact that is missing is unknown, and no directory is replaced because of it.
+# A missing fact counts as unknown, and never causes a directory to be replaced.
 
 plan_following() {
   local -A fact=()
@@ -42,7 +42,7 @@ plan_following() {
   elif [[ ${fact[is_restored]:-} == yes || $history =~ \ restored(\;#[^\;]*)*\;$timeline\  ]]; then
     plan="clone a restored backup has written other WAL on this server's timeline"
   elif [[ $timeline == "${fact[leader_timeline]}" && ${fact[was_primary]:-} == yes ]]; then
-    # Both have been primaries on one timeline.
+    # This server and the leader have both been primaries on the same timeline.
     plan="clone $unrelated"
   elif [[ -n $fork ]] && ((fact[last_start] >= fork)); then
     if [[ ${fact[logs_hints]:-} == no ]]; then

@@ -35,12 +35,12 @@ parse_record() {
     length=$((length - (PAGE_SIZE - last_end % PAGE_SIZE))) last_end=$(((last_end & -PAGE_SIZE) + PAGE_SIZE))
     last_end=$((last_end + (last_end % segment_size == 0 ? FIRST_PAGE_HEADER_SIZE : PAGE_HEADER_SIZE)))
   done
-  # Records are padded to 8 bytes, and a switch takes the rest of its file.
+  # Records are padded to 8 bytes, and a WAL switch record fills the rest of its file.
   last_end=$(((last_end + length + 7) & ~7))
   if [[ $line == *'desc: SWITCH'* ]]; then last_end=$(((last_end + segment_size - 1) & -segment_size)); fi
 }
 
-# Whether a running server that has written up to the position $1 may have stopped within a record. It does so only at a page's end.
+# Whether a running server's WAL position $1 may be in the middle of a record. This can happen only at a page boundary.
 may_be_torn() { (($1 % PAGE_SIZE == 0)); }
 
 # Sets `position`, `received` and `replay_lag` for a server whose WAL on disk ends at `end`. The control file has the other two inputs.
@@ -59,14 +59,14 @@ checkpoint_search_start() {
   lsn_of $((end % segment_size > 200 ? end - 200 : end & -segment_size))
 }
 
-# Whether the position is on the first page of a file. Only then can a switch be left out of it; see switches.sh.
+# Whether the position is on the first page of a WAL file. Only such a position can directly follow a WAL switch; see switches.sh.
 may_follow_switch() {
   local position=$1 segment_size=$2
   (((position & (segment_size - 1)) < PAGE_SIZE))
 }
 
-# Prints what to do about a switch to the file that begins at `start`. Switches up to `counted` have been counted before, and
-# `received` is the most that any replica has.
+# Prints whether the WAL switch to the file that begins at `start` counts toward the position. Switches up to `counted` have been
+# counted before. `received` is the highest position that any replica has.
 #
 #   keep      The switch has been counted, or may have been. The position stays.
 #   count     A replica has the switch, so it counts from now on.
@@ -82,7 +82,7 @@ plan_switch() {
   fi
 }
 
-# Whether one of the records, as pg_waldump prints them, makes the switch before it count. `has_failed` is yes or no.
+# Whether the pg_waldump records $1, which follow a WAL switch, make the switch count toward the position. `has_failed` is yes or no.
 makes_switch_count() {
   local records=$1 has_failed=$2
   # After a planned shutdown, the replicas have its checkpoint, and this server must not seem to be behind them.

@@ -21,7 +21,7 @@ is_running() {
   { mapfile -t lines < "$data/postmaster.pid"; } 2> /dev/null || return 1
   pid=${lines[0]:-} status=${lines[7]:-starting}
   status=${status%% *}
-  # A server writes its status once it is past the guard. Without a permit, it is about to exit instead.
+  # A server writes its status only after it has passed the check of guard.sh. Without a permit, it fails that check and is about to exit.
   if [[ -z ${lines[7]:-} ]] && is_guarded && ! has_permit; then status=stopping; fi
   # The directory of the socket may be relative to the data directory.
   if [[ ${lines[4]:-} == [!/@]* ]]; then lines[4]=$data/${lines[4]}; fi
@@ -31,7 +31,7 @@ is_running() {
     works_in_data "$pid" && server_letter=$letter
 }
 
-# In a container, root may not look into the processes of other users. The answer that the owner gets is then kept for a moment.
+# Whether the process $1 runs in the data directory. In a container, root may have to ask as the server's user, and caches that result briefly.
 checked_process='' checked_until=0
 works_in_data() {
   if [[ -d /proc/$1/cwd ]] || ((EUID != 0)); then
@@ -41,8 +41,8 @@ works_in_data() {
   fi
 }
 
-# Notes what might restart the running server, which cannot be found out after its crash. Sets `unattended` to the postmaster's id
-# unless a supervisor such as runit is its parent, and `unit` to its systemd unit. Call is_running first.
+# Records what might restart the running server, because this cannot be found out after a crash. Sets `unit` to the server's systemd
+# unit. Sets `unattended` to the postmaster's id, unless a supervisor such as runit is its parent. Call is_running first.
 unattended='' unit=''
 note_supervisor() {
   local text own name letter parent pattern=$'(^|\n)(0:|[0-9]+:name=systemd):([^\n]*)/([^/\n]+[.]service)(\n|$)'
@@ -55,14 +55,14 @@ note_supervisor() {
     [[ ${BASH_REMATCH[3]} != */user@* ]] || return 0
     unit=${BASH_REMATCH[4]}
   fi
-  # pg_ctl sets this variable, and leaves the server to itself.
+  # PG_GRANDPARENT_PID shows that pg_ctl has started the server, and pg_ctl never restarts a server.
   if { [[ -n $unit ]] && read_process "$pid" && ((parent == 1)); } || run grep -qsz ^PG_GRANDPARENT_PID= "/proc/$pid/environ"; then
     unattended=$pid
   fi
 }
 
-# Whether the postmaster was killed, and nothing restarts it. After a shutdown in any mode it removes its file, and it outlives the
-# crash of a backend. Call note_supervisor while the server runs.
+# Whether the postmaster was killed, and nothing will restart it. A shutdown does not count, because it removes postmaster.pid. A
+# backend's crash does not count, because the postmaster survives it. Call note_supervisor while the server runs.
 has_crashed() {
   [[ -n $unattended ]] && is_dead "$unattended" || return 1
   pid=
@@ -108,7 +108,7 @@ processes() {
   fi
 }
 
-# Sets `family` to the same ids. While the postmaster runs, the kernel lists its children, which is much quicker than a search.
+# Sets `family` to the ids of the server's processes. While the postmaster runs, this reads its children from /proc, which is quicker than a search.
 list_family() {
   family=()
   if is_running && [[ -r /proc/$pid/task/$pid/children ]]; then
@@ -119,8 +119,8 @@ list_family() {
   fi
 }
 
-# Sets `found` to the ids of the background processes whose kind matches $1, such as `archiver`. A session's title has its
-# origin after the user and the database, so a user of that name does not match.
+# Sets `found` to the ids of the background processes whose kind matches $1, such as `archiver`. The session of a user named `archiver`
+# does not match, because a session's title also has the database and the client's address.
 find_background() {
   local each title family
   found=()
@@ -148,8 +148,8 @@ is_frozen() {
   any_is_frozen "${family[@]}"
 }
 
-# Whether a recovery or a checkpoint has advanced since the last call. A standby that lacks WAL also reads files, but it
-# is then found waiting for a timer or for restore_command.
+# Whether a recovery or a checkpoint has advanced since the last call. A standby that only waits for missing WAL also reads files. It
+# does not count, and is recognized by its wait for a timer or for restore_command.
 last_work='' last_segment=''
 is_working() {
   local each work='' before=$last_work title name letter parent found
@@ -162,7 +162,7 @@ is_working() {
     fi
     [[ ! $(run cat "/proc/$each/wchan" 2> /dev/null) =~ poll|do_wait ]] || continue
     work+=$(run grep '^[rw]char' "/proc/$each/io" 2> /dev/null) || true
-    # A process that flushes files reads and writes nothing, but it wakes up whenever the disk has done a part.
+    # A process in fsync shows no reads or writes. Count its context switches instead, which increase as the disk makes progress.
     if read_process "$each" && [[ $letter == D ]]; then work+=$(grep ^voluntary "/proc/$each/status" 2> /dev/null) || true; fi
   done
   last_work=${work:-$before}
@@ -202,7 +202,7 @@ patiently() {
   done
 }
 
-# For `patiently`, if only the hook's time limit shall end the wait.
+# Pass this to `patiently` to wait until the hook's own time limit.
 NO_LIMIT=86400
 
 has_exited() { ! kill -0 "$1" 2> /dev/null; }

@@ -7,11 +7,11 @@
   . "${BASH_SOURCE[0]%/*}/drift.sh"
 }
 
-# The hooks' own session overrides this setting, so the files have to tell. A site may give only some roles the right to write.
+# Whether the server is read-only by default, with no role or database exempted. This reads the files, as the hooks' session overrides the setting.
 IS_READ_ONLY="(SELECT setting ~* '^(on|t|y|1)' FROM pg_file_settings WHERE lower(name) = 'default_transaction_read_only' ORDER BY seqno DESC LIMIT 1)
   AND NOT EXISTS (SELECT FROM pg_db_role_setting WHERE setconfig::text ~* 'default_transaction_read_only=(of|f|n|0)')"
 
-# An archiver that hangs, or whose command is missing, counts no failure. But the oldest file that waits for it stays the same.
+# The oldest file that waits for the archiver. If the archiver hangs or its command is missing, no failure is counted, but this file stays the same.
 WAITING_FILE="SELECT replace(min(name), '.ready', '') FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'
   AND coalesce(last_archived_time < now() - interval '10 s', true)"
 
@@ -47,7 +47,7 @@ HASHED_RULES="SELECT *, row_number() OVER () AS place, hashtext(concat(type, dat
     CASE WHEN options::text ~ 'map=' THEN ARRAY(SELECT (sys_name, pg_username) FROM pg_ident_file_mappings WHERE 'map=' || map_name = ANY (options)) END)) AS hash
   FROM pg_hba_file_rules"
 
-# The hooks' user and its roles, as pg_hba.conf writes them. Unlike pg_has_role(), a rule does not count a superuser into every role.
+# The roles of the hooks' user, in pg_hba.conf's syntax. pg_has_role() would not do, because it counts a superuser as a member of every role.
 OWN_ROLES="ARRAY(WITH RECURSIVE own (id) AS (SELECT oid FROM pg_roles WHERE rolname = session_user
   UNION SELECT roleid FROM pg_auth_members JOIN own ON member = id) SELECT '+' || pg_get_userbyid(id) FROM own)"
 
@@ -69,8 +69,8 @@ print_reload_query() {
     concat_ws('|', current_setting('hba_file'), current_setting('ident_file'), string_agg(DISTINCT to_jsonb(rules) ->> 'file_name', '|')) FROM ($HASHED_RULES) rules"
 }
 
-# A failover reloads the files, but logins test only what the server has loaded. PostgreSQL does not show its loaded rules, so this notes
-# the hashes of the files' rules while no file is newer than the last reload. $1 may be the query's answer.
+# Warns of configuration changes that are not loaded yet, because a failover would load them untested. PostgreSQL does not show its loaded rules, so
+# this records the hashes of the files' rules whenever no file is newer than the last reload. $1 may be the query's result.
 test_reload() {
   local settings loaded_at parses own replication all files noted_at='' noted_own='' noted_replication='' noted_all=''
   IFS='|' read -r settings loaded_at parses own replication all files <<< "${1:-$(PGAPPNAME=conclave sql "$(print_reload_query)" 2> /dev/null)}"
@@ -81,7 +81,7 @@ test_reload() {
   { IFS='|' read -r noted_at noted_own noted_replication noted_all < "$state/loaded-rules"; } 2> /dev/null || noted_own=$own
   if [[ $loaded_at != "$noted_at" && -z $(run find -L "${files[@]}" -newerct "@$loaded_at" ! -newerct now 2> /dev/null) ]]; then
     write_file "$state/loaded-rules" <<< "$loaded_at|$own|$replication|$all" 2> /dev/null || true
-  # A rule that follows the loaded ones locks nobody out. If nothing is noted, only a file without any rule for replication is a problem.
+  # A rule appended after the loaded rules locks nobody out. If the loaded rules are unknown, warn only if the file has no rule for replication.
   elif [[ ($own != "$noted_own" && $all != "$noted_all") || $replication != "$noted_replication"* ]] || [[ -z $noted_at && -z $replication && ${#peers[@]} != 0 ]]; then
     finding 5 "a failover would load untested rules for replication or the hooks from pg_hba.conf or pg_ident.conf; reload PostgreSQL there now [unloaded_rules]"
   elif [[ $all != "$noted_all" ]]; then
@@ -115,7 +115,7 @@ test_slot_copies() {
   done
 }
 
-# Prints what changes when somebody mends a password, in its file or with ALTER ROLE.
+# Prints a value that changes when somebody changes the password, in the password file or with ALTER ROLE.
 print_password_version() {
   stat -Lc %z "${PGPASSFILE:-${HOME:-}/.pgpass}" 2> /dev/null || true
   sql "SELECT xmin FROM pg_authid WHERE rolname = '${PGUSER//\'/\'\'}'" 2> /dev/null || true
@@ -126,24 +126,24 @@ test_peer() {
   local problem peer_archive_mode peer_names own_name test=login:${1//[[:space:]]/_}
   if [[ -n ${postponed[$test]:-} ]] && is_postponed "$test" "$2 ${password_version:=$(print_password_version)}"; then return 0; fi
   if ! try_replication "$1" "$3"; then
-    # A server that has died soon leaves the list of peers. In a pause, the operator may have stopped it.
+    # Wait before warning, because a dead server soon leaves the list of peers. While the election is paused, a stopped peer may be deliberate.
     [[ $2 != none || ! $problem =~ Connection\ refused|system\ is ]] || return 0
     if is_passing_error "$problem"; then
       finding 20 "$problem [peer_unreachable]"
     elif [[ $problem == *'password authentication failed'* ]]; then
-      # The peer may log each attempt twice, with TLS and without. A new password shows in the inputs, wherever it is set.
+      # Retry rarely, because the peer may log each failure twice, with and without TLS. A changed password triggers a new test at once.
       postpone "$test" "$2 ${password_version:=$(print_password_version)}" '' "$POSTPONEMENT_MAX_S" "$problem [cannot_follow]"
     elif [[ $problem == *'authentication failed'* ]]; then
       postpone_failure "$test" "$2 ${password_version:=$(print_password_version)}" "$problem [cannot_follow]"
     else
-      # The cure for any other refusal usually lies on the other machine, where only a login can see it.
+      # Any other refusal is usually fixed on the other host, and only a new login can detect the fix. So keep retrying.
       postpone "$test" "$2 ${password_version:=$(print_password_version)}" 50 "$TEST_INTERVAL_S" "$problem [cannot_follow]"
     fi
     return 0
   fi
   end_postponement "$test"
   find_own_name "$cluster_name"
-  # A replica is left out on purpose if it is delayed, or if it has been given a name that its own list lacks too.
+  # Do not warn about a delayed replica, or one whose PGAPPNAME is also missing from its own synchronous_standby_names. Both are deliberate.
   if ((${CONCLAVE_COPIES:-1} > 1)) && [[ -n $peer_names && $delay == 0 && ! -e $state/left-out ]] && ! names_replica "$peer_names" "$own_name" &&
     { [[ -z ${PGAPPNAME:-} ]] || names_replica "${standby_names:-}" "$own_name"; }; then
     finding 5 "could acknowledge no commit of $1; add \"$own_name\" to synchronous_standby_names there [not_named]"

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 # Tells a live replica from a dead one. The connection of a dead replica stays for a minute, but a live one replies every 10 s.
 #
-# A reply carries the time of the replica's clock, which may be wrong by any amount. So that time only serves as the reply's name,
-# and this machine measures for how long it has seen the same reply.
+# A reply carries the time of the replica's clock, which may be wrong by any amount. So the timestamp only identifies the reply, and
+# this host measures with its own clock how long the latest reply has stayed the same.
 
 SILENCE_MAX_S=14
 REPLY_NAME="pid || '@' || extract(epoch FROM reply_time)"
@@ -11,7 +11,7 @@ LAST_REPLIES="SELECT string_agg($REPLY_NAME, ' ' ORDER BY pid) FROM pg_stat_get_
 # A program that only stores the WAL replays nothing, and a subscriber has a logical slot. Neither can be promoted.
 IS_STANDBY="(replay_lsn IS NOT NULL AND NOT EXISTS (SELECT FROM pg_get_replication_slots() WHERE active_pid = pid AND slot_type = 'logical'))"
 
-# Put `old_replies` in the place of NO_REPLIES.
+# Callers replace NO_REPLIES in a query with `old_replies`, to exclude the replicas that have gone silent.
 NO_REPLIES="'{}'::text[]"
 LIVE_REPLICAS="pg_stat_replication WHERE state = 'streaming' AND application_name <> 'conclave' AND $IS_STANDBY
   AND $REPLY_NAME <> ALL ($NO_REPLIES)"

@@ -6,18 +6,18 @@
 
 starts_as_primary() { [[ ! -e $data/standby.signal && ! -e $data/recovery.signal && ! -e $data/backup_label ]]; }
 
-# On a machine that the hooks have never managed, a base backup counts for a day. An older one belongs to a site that is being adopted.
+# Whether the server was started from a base backup. On a host that is new to the hooks, a backup older than a day counts as an existing site.
 is_started_backup() {
   local file label=$data/backup_label.old
   starts_as_primary && [[ $label -nt $state/system-id ]] && find_last_history &&
     run grep -qsx "START TIMELINE: $((16#$(basename "$file" .history)))" "$label" && [[ -n $remembered || -n $(find "$label" -ctime -1) ]]
 }
 
-# A plain copy of the files has no label, but was created after this server's last promotion. A copy that has not been started is
-# harmless, and so is a promotion by hand.
+# Whether the server runs on a plain copy of its files. A copy has no backup_label, but its files are newer than this server's last
+# promotion. A copy that was never started, or was promoted by hand, is harmless and does not count.
 is_copied_directory() {
   local file note=$state/promoted
-  # Release 0.11 has left only has-led, which is also rewritten later in a term.
+  # Release 0.11 did not write the file `promoted`. Fall back to has-led, although has-led is also rewritten later in a term.
   [[ -e $note ]] || note=$state/has-led
   [[ -n $remembered ]] && starts_as_primary && is_running && find_last_history && [[ ! $file -nt $data/postmaster.opts ]] &&
     (($(stat -c %W "$data/global/pg_control") > $(stat -c %Y "$note" 2> /dev/null || echo -1)))
@@ -25,12 +25,12 @@ is_copied_directory() {
 
 has_replicas() { is_running && [[ $(sql "SELECT count(replay_lsn) > 0 FROM pg_stat_replication" 2> /dev/null) == t ]]; }
 
-# If replicas stream from the server, it has only been moved to another disk, or its site began with a backup. They reconnect every 5 s.
+# A server with streaming replicas was not restored: it was moved to another disk, or its site began with a backup. Replicas reconnect every 5 s.
 is_restored_in_place() {
   if is_started_backup; then [[ -n $remembered ]] || ! has_replicas; else is_copied_directory && ! within 12000 has_replicas; fi
 }
 
-# A standby that has lost standby.signal has written nothing until it is started again.
+# Marks the timeline as restored. Skips a standby that has only lost standby.signal, because it writes no WAL until its next start.
 mark_as_restored() { has_state '(archive|in) recovery$' || sign_next_timeline restored; }
 is_marked_as_restored() {
   local file text

@@ -13,10 +13,10 @@ save_discarded() {
     ((needs_kb < free_kb)) || fail "has transactions that the leader lacks, and no room for a copy of $data;" \
       "free $needs_kb kB, or set PG_REWIND_KEEPS=wal"
   fi
-  # postmaster.opts is a broken link now (see guard.sh), and each refused start creates and removes lock files.
+  # Skip postmaster.opts, which is a broken link now (see guard.sh), and the lock files, which each refused start creates and removes.
   if ! said=$(run mkdir "$copy" 2>&1 && run find "$original/" -mindepth 1 -maxdepth 1 ! -name 'postmaster.*' ! -name '.s.PGSQL.*' ! -xtype l \
     -exec cp -RLp --reflink=auto -t "$copy" {} + 2>&1); then
-    # The part that was copied may be what fills the disk.
+    # Remove the partial copy, which may have filled the disk.
     run rm -rf "$copy"
     fail "has transactions that the leader lacks, and cannot keep a copy of them: ${said%%$'\n'*}"
   fi
@@ -24,7 +24,7 @@ save_discarded() {
   move_aside "$copy" "has transactions that the leader lacks, and keeps them"
 }
 
-# Until the leader's next checkpoint, pg_rewind sees the leader's former timeline. If PGUSER may not run CHECKPOINT, this prints why and fails.
+# Runs CHECKPOINT on the leader, or pg_rewind would see the leader's former timeline. If PGUSER lacks the permission, this prints why and fails.
 checkpoint_leader() {
   local said
   said=$(LC_ALL=C ask_leader CHECKPOINT 2>&1) && return
@@ -45,7 +45,7 @@ can_resume_rewind() {
   [[ ! -e $data && $fork =~ ^[0-9A-F]+/[0-9A-F]+$ && "$fork $leader_system $leader_history"$'\n' == "$text"* ]]
 }
 
-# Rewinds the server to the position $1. If that proves impossible, it prints why. If another attempt may succeed, it fails.
+# Rewinds the server to the position $1. Prints the reason if a rewind is impossible. Fails if another attempt may succeed.
 # Call stop_server first.
 rewind() {
   local work=$state/rewind fork=$1 said result=0
@@ -56,7 +56,7 @@ rewind() {
     save_links
     save_own_files
     note_lost_slots
-    # A half-rewound directory is corrupt. Under another name, nothing starts it if this hook is interrupted.
+    # A half-rewound directory is corrupt. Rename the directory first, so that nothing starts a server on it if this hook is interrupted.
     move_directory "$data" "$work"
     run sync "${data%/*}"
     note_intact "$fork"
@@ -72,7 +72,7 @@ rewind() {
     install_data "$work"
     say "is rewound to $fork"
   elif [[ $said != *'need to copy'* ]] && { ((result == 128 + 9 || result == 128 + 15)) || is_passing_error "$said"; }; then
-    # pg_rewind says how much it needs to copy before it changes the first file.
+    # pg_rewind has changed no file yet, because it has not printed how much it needs to copy.
     note_intact "$fork"
     fail "cannot rewind yet: ${said##*$'\n'}"
   else

@@ -103,8 +103,8 @@ find_owner() {
 # Root never writes into the owner's directories itself, because it would follow a link that was put there.
 run() { "${as_owner[@]}" "$@"; }
 
-# Like PostgreSQL, the hooks let the group read their files if it may read the data directory. A clone or the operator may have changed
-# that since this hook began, and earlier releases have left files that the group cannot read.
+# Like PostgreSQL, the hooks make their files group-readable if the data directory is. This also fixes existing files, because a clone
+# or the operator may have changed the directory's mode, and earlier releases left files that the group cannot read.
 adopt_permissions() {
   [[ $(stat -c %A "$data" 2> /dev/null) == drwxr-[xs]--- ]] || return 0
   umask 027
@@ -112,7 +112,7 @@ adopt_permissions() {
     -maxdepth 0 -type f ! -perm -g=r -exec chmod g+r {} + 2> /dev/null || true
 }
 
-# Runs the shell script $1 with the further arguments, up to its first failure. That changes the user once for several programs.
+# Runs the shell script $1 as the owner, with the further arguments, and stops at its first failure. Several programs then share one user switch.
 run_script() { LC_ALL=C run sh -ec "$1" sh "${@:2}"; }
 
 # Replaces the file $1 with standard input, atomically and durably.
@@ -188,8 +188,8 @@ accepts_connections() {
   [[ $connect_error == none ]]
 }
 
-# Whether this machine's VALUE no longer leads to the server. Behind NAT it may never do so from here, which means nothing.
-# Nor does a slow answer, or a name that cannot be resolved.
+# Whether this host's VALUE once accepted connections, and is now refused or unreachable. An address that has never worked from here,
+# as behind NAT, does not count. A timeout or a failed name lookup does not count either.
 has_lost_address() {
   local answered='' connect_error
   if [[ -e $state/address ]]; then read -r answered < "$state/address"; fi
@@ -211,7 +211,7 @@ remember_system() {
   remembered=$1
 }
 
-# Whatever a user creates gets a number from 16384 upwards, and a database or a table has a file of that name.
+# Whether users have created any database or table. Their objects get OIDs from 16384 upwards, and the files are named after the OIDs.
 has_user_data() {
   has_data || return 1
   { run find "$data/base" "$data/pg_tblspc" -maxdepth 2 -printf '%f\n' || echo unreadable; } |

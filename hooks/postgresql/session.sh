@@ -16,9 +16,9 @@ is_connected() { [[ -n $session && $session_server == "$pid" ]]; }
 # shellcheck disable=SC2120  # The monitor gives the time limit for the connection.
 open_session() {
   disconnect
-  # A write to a session that has ended shall fail, and not end the hook.
+  # Catch SIGPIPE, so that a write to a closed session fails without killing the hook.
   trap : PIPE
-  # A process that the hook leaves behind inherits the pipe, and would keep psql alive.
+  # Disconnect explicitly at exit, because a process that outlives the hook inherits the pipe, and would keep psql alive.
   trap disconnect EXIT
   {
     coproc psql {
@@ -27,7 +27,7 @@ open_session() {
     }
   } 2> /dev/null
   session=$! session_server=$pid
-  # Bash closes the coprocess's own descriptors whenever it exits.
+  # Duplicate the descriptors, because bash closes the originals as soon as the coprocess exits.
   { exec {to_session}>&"${psql[1]:-}" {from_session}<&"${psql[0]:-}"; } 2> /dev/null || { session= && return 1; }
 }
 

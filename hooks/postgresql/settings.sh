@@ -11,7 +11,7 @@ add_configuration() {
   ((${#FUNCNAME[@]} < 20)) || return 0
   for file; do
     { [[ -f $file ]] && mapfile -t lines < "$file"; } 2> /dev/null || continue
-    # Nearly all lines are comments, and a loop over them would delay every hook.
+    # Drop the comment lines in bulk. Nearly all lines are comments, and a loop over them would delay every hook.
     lines=("${lines[@]/#\#*/}")
     lines=("${lines[@]/#$'\t\t\t\t\t#'*/}")
     split_lines "${lines[@]}"
@@ -59,7 +59,7 @@ edit_settings() {
   [[ $after == "${text%$'\n'}" ]] || write_file "$file" <<< "$after"
 }
 
-# Sets `last_upstream` to the primary_conninfo in postgresql.auto.conf, in quotes, if it is the last line, which no other line overrides.
+# Sets `last_upstream` to the quoted primary_conninfo on the last line of postgresql.auto.conf, if it is there. Nothing overrides the last line.
 peek_upstream() {
   local text
   peek "$data/postgresql.auto.conf"
@@ -108,8 +108,8 @@ note_connection_options() {
   write_file "$state/connection-options" <<< "$kept"
 }
 
-# A primary ignores these settings, so they stay behind after a restore. A standby obeys them, and stops following or
-# promotes itself. An empty value would hinder a later restore from a backup, so only a setting that is in use gets one.
+# These settings often remain after a restore, because a primary ignores them. But they make a standby stop following or promote
+# itself. Only a setting that is in use gets overridden, because an empty value would hinder a later restore from a backup.
 RECOVERY_TARGETS=(recovery_target recovery_target_{time,xid,lsn,name,timeline} promote_trigger_file)
 clear_recovery_targets() {
   local name harmless
@@ -158,7 +158,7 @@ is_paused_by_sizes() {
   ask_server 'SELECT pg_is_in_recovery() AND pg_is_wal_replay_paused()' && [[ $row == t && -n $(needed_sizes running_setting) ]]
 }
 
-# Adds the lines $1 for one start. The server reads them only when it starts, so they can be removed at once.
+# Adds the settings $1 to postgresql.auto.conf for one start only. Call it with '' after the start to remove them again.
 lend_settings() {
   local lines=() text
   peek "$data/postgresql.auto.conf"

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Replication slots exist on one server only, so they have to follow the primary. The hooks use a slot only if the operator
+# A replication slot exists on one server only, so the hooks recreate it on each new primary. The hooks use a slot only if the operator
 # has set primary_slot_name.
 
 stream_without_slot() {
@@ -16,8 +16,8 @@ leader_has_slot() { [[ $(ask_walsender "READ_REPLICATION_SLOT \"$slot\"" 2> /dev
 # Sets `slot`, and creates that slot on the leader.
 prepare_slot() {
   local said
-  # An empty value hides the name in postgresql.conf. Release 0.3 wrote one, and a slot that came back unasked could fill the
-  # primary's disk. So the value stays, unless stream_without_slot has written it, or failover slots need the name.
+  # An empty primary_slot_name in postgresql.auto.conf overrides postgresql.conf. Remove the empty value only if stream_without_slot wrote it, or if
+  # failover slots need the name. Release 0.3 also wrote an empty value, and reviving its slot unasked could fill the primary's disk.
   slot=
   [[ -e $state/without-slot ]] || may_set primary_slot_name || return 0
   if [[ -e $state/without-slot ]] || { may_set sync_replication_slots && [[ $(setting sync_replication_slots) == on ]]; }; then
@@ -26,7 +26,7 @@ prepare_slot() {
   fi
   slot=$(setting primary_slot_name)
   [[ $slot =~ ^[a-z0-9_]+$ ]] || return 0
-  # A new leader lacks the slot, and its commits wait for this hook, so the first connection tries the usual case.
+  # Try to create the slot right away. A new leader usually lacks the slot, and its commits are waiting for this hook.
   ! create_slot > /dev/null 2>&1 || return 0
   ask_leader "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
               WHERE slot_name = '$slot' AND slot_type = 'physical' AND wal_status = 'lost'" > /dev/null 2>&1 || true
@@ -37,16 +37,16 @@ prepare_slot() {
   stream_without_slot "the leader cannot create it: ${said%%$'\n'*}"
 }
 
-# Clones share their configuration, and with it the slot's name. A connection from this machine's own address is a dead
-# one of this server, unless all servers run on one machine.
+# Whether another replica uses this server's slot, which happens because clones share their configuration. A connection from this
+# host's own address counts as this server's dead connection, unless all servers run on one host.
 is_slot_taken() {
   [[ -n $slot && $(ask_leader "SELECT client_addr IS DISTINCT FROM inet_client_addr() OR client_addr << '127.0.0.0/8'
       OR client_addr = inet_server_addr() FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid
       WHERE slot_name = '$slot'" 2> /dev/null) == t ]]
 }
 
-# Drops the slots that have a successor on the leader: those of the other replicas, that of the leader itself, and
-# failover slots, which PostgreSQL 17 copies back only if the name is free. The checks report any other slot that is left.
+# Drops the local slots that the leader has taken over: the other replicas' slots, the leader's own slot, and failover slots.
+# PostgreSQL 17 copies a failover slot back only if its name is free. The checks report any slot that remains.
 drop_replaced_slots() {
   local names dropped slots=("$data"/pg_replslot/*)
   [[ -e ${slots[0]} ]] || return 0
@@ -59,7 +59,7 @@ drop_replaced_slots() {
   for names in $dropped; do say "drops the slot ${names%|}, which the leader has replaced"; done
 }
 
-# A rewind and a clone both lose this server's slots. A logical one that the leader lacks cannot be replaced, so the checks report it.
+# Records the logical slots that a rewind or a clone will lose and that the leader lacks. They cannot be recreated, so the checks report them.
 note_lost_slots() {
   local each kept lost='' slots=("$data"/pg_replslot/*)
   [[ -e ${slots[0]} ]] || return 0

@@ -7,8 +7,8 @@ has_stopped() { is_gone || [[ $pid != "$stopped_pid" ]]; }
 has_reacted() { has_stopped || [[ $status == stopping ]]; }
 is_shut_down() { has_stopped || has_state '^shut down'; }
 
-# Sets `is_killed`. A process that outlasts SIGKILL hangs on a disk, and will run no further instruction. A hook that starts
-# no server afterwards sets `kill_rounds`, and then does not wait for the end of such a process.
+# Kills all of the server's processes, and sets `is_killed`. A process that survives SIGKILL hangs on a disk, and will never run again.
+# A hook that starts no server afterwards can set `kill_rounds` to limit the wait for such a process.
 kill_server() {
   local left before='' rounds=0
   while mapfile -t left < <(processes) && ((${#left[@]} > 0)); do
@@ -38,8 +38,8 @@ begin_shutdown() {
   fi
 }
 
-# A server whose data directory was moved or deleted goes on serving its sessions. Only its command line shows that it
-# is ours, unless it runs in a container, which may have the same path.
+# Kills a server whose data directory was moved or deleted, because it still serves its sessions. The server is recognized by the path
+# on its command line. A server in a container is skipped, because it may use the same path for other data.
 kill_displaced_server() {
   local each words children all_postgres
   list_all_postgres
@@ -54,8 +54,8 @@ kill_displaced_server() {
   done
 }
 
-# The last checkpoint waits until each consumer of a logical slot has confirmed all WAL, and many consumers never do.
-# A server that shuts down answers no query, so before-hand-over has noted the processes that send to them.
+# Terminates the WAL senders of logical slots. The last checkpoint waits until each consumer has confirmed all WAL, and many consumers
+# never do. A server that is shutting down answers no query, so before-hand-over has recorded the senders' process ids.
 end_logical_senders() {
   local each senders
   read -r senders 2> /dev/null < "$state/logical-senders" || return 0
@@ -77,7 +77,7 @@ stop_writes() {
   await_shutdown
 }
 
-# If the server went away under pg_ctlcluster, systemd would take its start for a failure.
+# Waits for pg_ctlcluster to exit. If the server were stopped before then, systemd would count the start as failed.
 await_launch() { [[ -z ${unfinished:-} ]] || patiently "$NO_LIMIT" has_exited "$unfinished"; }
 
 # Stops the server for a restart. A service manager may start it again before the hook does.
@@ -87,7 +87,7 @@ end_server() {
   kill_server
 }
 
-# The server stays down until `start_server`, whoever tries to start it. It is stopped even if that cannot be ensured.
+# Stops the server, and blocks all starts until `start_server`. The server is stopped even if the starts cannot be blocked.
 stop_server() {
   local is_barred=yes
   await_launch
@@ -135,9 +135,8 @@ fail_with_log() {
   fail "$1${advice:+; $advice}; see ${logs[-1]}. ${cause:-${2:-}}"
 }
 
-# PostgreSQL does not start while its lock files name any process of its user. That may be a zombie in a container without
-# an init, or another program after a reboot. Nor does it start if a power cut has left such a file empty.
-# After a boot, the clock may be behind that file's date.
+# Removes stale lock files, which keep PostgreSQL from starting. A stale file may name a zombie in a container without an init, or
+# another program after a reboot. It may also be empty after a power cut. After a boot, the clock may be behind the file's date.
 remove_stale_locks() {
   local name letter parent lock owner_of_lock=
   [[ -e $data/postmaster.pid ]] && is_gone || return 0
@@ -152,8 +151,8 @@ remove_stale_locks() {
   fi
 }
 
-# After several starts that the guard has refused, systemd would refuse the next start of the unit $1. If the unit has Restart=,
-# a start would also wait until RestartSec is over, but a restart does not.
+# Resets the unit $1, because systemd refuses to start a unit after several failed starts, such as those that guard.sh blocks. A unit
+# with Restart= is restarted, because a plain start would wait until RestartSec is over.
 prepare_unit() {
   systemctl reset-failed "$1"
   [[ ! $(systemctl show --value -p SubState "$1") =~ ^(stop|final|auto-restart) ]] || systemctl restart --no-block "$1"
@@ -190,7 +189,7 @@ start_server() {
   while is_stopping; do
     end_server
     boot_as_standby || fail "cannot write in $data"
-    # After a failure, the control file shows whether the WAL needs higher sizes than the configuration has.
+    # After a failed start, the control file shows whether the WAL needs higher values of SIZE_SETTINGS, such as max_connections.
     if [[ -n $has_tried ]]; then
       before=$sizes sizes=$(needed_sizes setting)
       [[ $sizes != "$before" ]] || fail_with_log "the server does not start" "${said##*$'\n'}"
@@ -208,7 +207,7 @@ start_server() {
   [[ $status != standby ]] || fail "set hot_standby = on, and restart the server"
 }
 
-# Whether the server has stopped at a record that asks for higher sizes than it had. Another start then gets further.
+# Whether the server has stopped at a WAL record that needs higher values of SIZE_SETTINGS. Another start then gets further.
 has_stopped_for_sizes() {
   local sizes borrowed=
   sizes=$(needed_sizes setting)

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Carries out the plan `stream`, which also follows each other plan; see plan.sh.
+# Carries out the plan `stream`, which also runs after a rewind or a clone; see plan.sh.
 
 # The streaming has failed if no WAL arrives for this long.
 PATIENCE_S=30
@@ -24,7 +24,7 @@ start_streaming() {
   stop_if_replaced
   start_server
   kill -HUP "$pid"
-  # The leader's commits may be waiting for the reload, so this comes last. A start has marked the log already.
+  # Mark the log last, because the leader's commits may be waiting for the reload. If this hook started the server, the log is marked already.
   ((${#log_sizes[@]} > 0)) || mark_log
 }
 
@@ -52,7 +52,7 @@ check_reload() {
 
 # Called while no WAL arrives.
 mend_streaming() {
-  # The process that replays also makes the connection. Synchronous commits on the leader may be waiting for that.
+  # End sessions that block the replay, because the replaying process also starts the streaming. The leader's commits may be waiting for it.
   [[ $status != ready ]] || end_conflicting_sessions || true
   [[ $status != ready ]] || check_reload
   # More WAL of the former leader may have arrived since the first plan.
@@ -108,6 +108,6 @@ await_streaming() {
       read_clock && looked=$now
     fi
   done
-  # A commit that was waiting for a replica during the copy stays invisible here until the leader ends another transaction.
+  # End a transaction on the leader. Until then, a commit that was waiting for a replica during the copy stays invisible on this server.
   [[ -z $is_fresh_copy ]] || ask_leader 'SET synchronous_commit = local; SELECT pg_current_xact_id()' &> /dev/null || true
 }

@@ -1,13 +1,13 @@
 # shellcheck shell=bash
-# Keeps a switch to the next WAL file out of the primary's position, for as long as no replica has it and no commit follows it.
+# Leaves a WAL switch (a jump to the next WAL file) out of the primary's position, until a replica has the switch or a commit follows it.
 #
-# A switch skips up to 16 MiB, which is more than the usual --max-lag. With archiving, every shutdown and every
-# archive_timeout makes one. So a replica that had every commit could be refused as a successor.
+# A switch skips up to 16 MiB, which is more than the usual --max-lag. With archiving, every shutdown and every archive_timeout causes
+# a switch. If switches counted, a replica that has every commit could be refused as a successor.
 #
-# A position must never fall. So the note `has-led` has the position up to which this server's switches count in any case.
+# A reported position must never decrease. So the file `has-led` stores the position up to which switches have already been counted.
 
-# Whether the WAL between the positions $1 and $2 has a record that makes the switch before it count. If the WAL cannot be read, the answer is yes.
-# $3 is the size of a segment.
+# Whether the WAL between the positions $1 and $2 has a record, such as a commit, that makes the preceding switch count toward the
+# position. True if the WAL cannot be read. $3 is the size of a segment.
 ends_discount() {
   local records has_failed=no
   (($1 < $2)) || return 1
@@ -16,7 +16,7 @@ ends_discount() {
   makes_switch_count "$records" "$has_failed"
 }
 
-# May lower `position`. $1 is the most that any replica has received. Call read_control first.
+# Subtracts trailing WAL switches from `position`. $1 is the highest position that any replica has received. Call read_control first.
 discount_switches() {
   local size=${control[Bytes per WAL segment]} start counted plan before_switch
   while may_follow_switch "$position" "$size"; do
@@ -37,5 +37,5 @@ discount_switches() {
 RECEIVED="CASE WHEN pg_is_in_recovery() THEN $POSITION
   ELSE (SELECT coalesce(max(flush_lsn) - '0/0', 0) FROM pg_stat_get_wal_senders()) END"
 
-# A server that has been the primary since it last followed loses WAL only by a restore.
+# Whether this server has been the primary since it last followed a leader. Its position can then decrease only through a restore.
 has_own_history() { [[ -e $state/has-led || ! -e $data/standby.signal ]]; }

@@ -19,8 +19,8 @@ near_end() {
 # Prints the last record of the WAL file $1. Further arguments are for pg_waldump, and may name an earlier file to begin with.
 last_record_in() { LC_ALL=C run "$bin/pg_waldump" "${@:2}" "$1" 2> /dev/null | tail -n 1 || true; }
 
-# May lower `position`. A running server often writes its WAL up to the end of a page, in the middle of a record. A crash discards
-# such a torn record, and the election would take the lower position for lost data. So only complete records count.
+# Lowers `position` to the end of the last complete record. A running server often flushes its WAL up to a page boundary in the middle
+# of a record. A crash discards the partial record, and the election would mistake the lower position for lost data.
 # Call read_control first.
 discount_torn_record() {
   local segment_size=${control[Bytes per WAL segment]} span=16384 from file start last_start last_end
@@ -65,14 +65,14 @@ read_last_record() {
   ((${#files[@]} > 0)) || return 1
   # A file that waits to be reused has a future name, but its first page still carries an old position.
   mapfile -t pages < <(run head -qc 16 "${files[@]}" 2> /dev/null | od -An -v -w16 -tu8)
-  # A file may have been removed meanwhile, and the pages would then belong to other names.
+  # Retry if a file was removed meanwhile, because `pages` would then no longer line up with `files`.
   ((${#pages[@]} == ${#files[@]})) || { ((${1:-0} < 3)) && read_last_record $((${1:-0} + 1)); return; }
   start=$(near_end)
   for ((i = ${#pages[@]} - 1; i >= 0; i--)); do
     name=${files[i]##*/}
     file_begins_at "$name" "${pages[i]##* }" "$segment_size" || continue
-    # A whole file takes some tenths of a second to decode, and a failover waits for that.
-    # The last record may end in a later file, in which no record begins.
+    # Try from `start` first, because decoding a whole file takes some tenths of a second, and delays a failover. The last record may
+    # end in a later file, in which no record begins.
     [[ $newest == */"${name:0:8}"???????????????? ]] || newest=${files[i]}
     parse_record "$(last_record_in "$newest" --start "$start" "${files[i]}")" "$segment_size" ||
       parse_record "$(last_record_in "$newest" "${files[i]}")" "$segment_size" || continue
@@ -96,9 +96,9 @@ has_commits_since() {
   [[ ${records:-0} == 0 ]]
 }
 
-# Two servers that are promoted without knowing of each other choose the same number for their new timelines, and may
-# even branch off at the same position. PostgreSQL copies the present timeline's history into the new one, so a comment
-# that is added before the promotion tells the two apart. $1 may add a word to that comment.
+# Adds a unique comment, the signature, to the timeline's history before a promotion. Two servers that are promoted independently
+# choose the same timeline number, and may even branch off at the same position. PostgreSQL copies the comment into the new timeline's
+# history, which tells the two timelines apart. $1 may add a word to the comment.
 # shellcheck disable=SC2120  # restore.sh gives the argument.
 sign_next_timeline() {
   local file uuid earlier=
@@ -108,7 +108,7 @@ sign_next_timeline() {
   write_file "$file" <<< "$earlier# promotion $uuid${1:+ $1}"
 }
 
-# Sets `file` to the history of the latest timeline. The first timeline has such a file only once it has been signed.
+# Sets `file` to the latest timeline's history file. The first timeline has a history file only after sign_next_timeline has run.
 find_last_history() {
   local each
   file=$data/pg_wal/00000001.history
@@ -117,7 +117,7 @@ find_last_history() {
   done
 }
 
-# Reduces a history file to its entries and signatures. A signature without an entry is of no timeline yet.
+# Prints only the entries of a history file and the comments of sign_next_timeline. A comment that no entry follows is dropped.
 entries_of() {
   local first second rest pending=
   while read -r first second rest || [[ -n $first ]]; do
@@ -133,18 +133,18 @@ entries_of() {
 # A condition on the row `startup` of pg_stat_activity: the replay waits for a query.
 STARTUP_WAITS_FOR_QUERY="(startup.wait_event_type IN ('Lock', 'BufferPin') OR startup.wait_event LIKE 'RecoveryConflict%')"
 
-# A standby that has just started may have more WAL on its disk than it has replayed. It has reached the end once it
-# has asked for more. Until then, this expression is null.
+# The server's WAL position in bytes. A standby that has just started may have more WAL on its disk than it has replayed. So the
+# position is null until the standby has replayed its local WAL and asked for more.
 POSITION="CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn()
   WHEN pg_last_wal_receive_lsn() IS NOT NULL
     OR EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval')
   THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) END - '0/0'"
 
-# How much of the WAL up to that position a standby has yet to replay.
+# The bytes of WAL that a standby has received but not yet replayed.
 REPLAY_LAG="CASE WHEN pg_is_in_recovery() THEN greatest(pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn(), 0) ELSE 0 END"
 
-# Whether the timeline $1 branches off, at the position $2, right after the checkpoint of a shutdown. Its first file begins
-# with a copy of that WAL. Call read_control first.
+# Whether the timeline $1 branches off at the position $2 right after a shutdown checkpoint. The timeline's first file begins with a
+# copy of the WAL before the branch. Call read_control first.
 follows_shutdown() {
   local fork from
   fork=$(bytes_of "$2")

@@ -61,7 +61,7 @@ ask_once() {
   local piece end='Invalid argument(s)'
   answer='' problem="no answer on port $REDIS_PORT"
   if [[ -z ${SESSION_PID:-} ]]; then coproc SESSION { exec "${local_cli[@]}" --csv 2>&1; }; fi
-  # redis-cli rejects the lone quote by itself, even without a connection. That marks the end of the answer.
+  # Send a lone quote after the command. redis-cli rejects it locally, even without a connection, and that error marks the end of the response.
   printf '%s\n"\n' "$*" 2> /dev/null 1>&"${SESSION[1]:--}" || true
   until [[ $answer == *"$end" ]]; do
     IFS= read -r -d ')' ${patience_s:+-t "$patience_s"} piece 2> /dev/null 0<&"${SESSION[0]:--}" || { give_up $?; return 1; }
@@ -132,7 +132,7 @@ has_keys() { [[ " ${!ours[*]}" == *' db'[0-9]* ]]; }
 follows() { [[ "${ours[master_host]:-} ${ours[master_port]:-}" == "$1 $2" ]]; }
 
 # Fills `theirs` with the section $2 of INFO at `host` and `port`, within $1 seconds. It also sets `answer`.
-# Compare these fields with [ ], because (( )) and [[ ]] would run what a strange server has put into a number.
+# Compare these fields with [ ]. (( )) and [[ ]] would execute code that an untrusted server has put in place of a number.
 read_theirs() {
   theirs=()
   answer=$(exec timeout --foreground "$1" "${cli[@]}" -h "$host" -p "$port" info "$2" 2>&1 < /dev/null) || true
@@ -141,8 +141,8 @@ read_theirs() {
   [[ $answer == *'# '* ]]
 }
 
-# Sets `login` to the arguments of AUTH with which this server replicates, and `replica_cli`. $1 has the answers to LOGIN_QUESTIONS,
-# whose quoting redis-cli also reads. Without masterauth, a replica is the default user.
+# Sets `login` to the AUTH arguments with which this server replicates, and sets `replica_cli`. $1 has the responses to
+# LOGIN_QUESTIONS, which are already quoted as redis-cli needs. Without masterauth, a replica logs in as the default user.
 LOGIN_QUESTIONS=$'config get masteruser\nconfig get masterauth\nconfig get tls-*\nconfig get dir'
 find_login() {
   local user pattern=$'"masteruser",([^\n]*)\n"masterauth",([^\n]*)'
@@ -220,15 +220,15 @@ read_setting() {
   printf -v value %b "${value//\\\"/\"}"
 }
 
-# A master refuses writes while it has fewer replicas than min-replicas-to-write. Adding this many stops the writes, and
-# the operator's own number can still be read from the sum. Once the server is a replica, only replica-read-only stops them.
+# stop_writes adds NO_WRITES to min-replicas-to-write, so that the master has too few replicas and refuses writes. The operator's own
+# value can still be recovered from the sum. On a replica, only replica-read-only stops writes.
 NO_WRITES=1000
 stop_writes() {
   read_setting min-replicas-to-write && ask config set min-replicas-to-write $((value % NO_WRITES + NO_WRITES)) &&
     restore_max_lag && ask config set replica-read-only yes
 }
 
-# A min-replicas-max-lag of 0 turns min-replicas-to-write off. This turns it on, with the lag that set-copies has noted.
+# Restores the min-replicas-max-lag that set-copies has saved. set-copies sets the lag to 0, which turns min-replicas-to-write off.
 restore_max_lag() {
   local lag=
   if [[ -s $notes.alone ]]; then read -r lag < "$notes.alone"; fi
@@ -259,7 +259,7 @@ as_owner_of() {
   fi
 }
 
-# The names of this candidate's notes begin with `notes`.
+# `notes` is the path prefix of this candidate's state files, which the hooks call notes.
 if [[ -z ${REDIS_NOTES:-} ]]; then
   if ((EUID == 0)); then REDIS_NOTES=/var/lib/conclave-redis; else REDIS_NOTES=${HOME:-}/.local/state/conclave-redis; fi
 fi
@@ -269,13 +269,13 @@ make_notes_directory() { [[ -d $REDIS_NOTES ]] || (umask 077 && mkdir -p "$REDIS
 write_note() { { make_notes_directory && printf '%s\n' "$2" > "$notes.$1"; } 2> /dev/null; }
 remove_note() { [[ ! -e $notes.$1 ]] || rm -f "$notes.$1"; }
 
-# Connects for a change of role. If Redis has no room for another client, this leaves the request $1 for the monitor, which
-# is connected already. For `room`, the monitor closes the clients' connections. For `demotion`, it first stops the writes.
+# Connects for a change of role. If Redis is at maxclients, this writes the request $1 for the monitor, which is already connected. For
+# the request `room`, the monitor closes the clients' connections. For `demotion`, the monitor first stops the writes.
 connect() {
   local attempts=0
   until ask info cluster; do
     if is_stopped || [[ -z $answer ]] || ((attempts++ == 25)); then return 1; fi
-    # With TLS, a full Redis gives no reason. And a demotion must also work after the password has changed.
+    # A demotion asks the monitor after any error, because with TLS a Redis at maxclients gives no reason, and the password may have changed.
     is_full || [[ $1 == demotion ]] || return 1
     write_note request "$1" || true
     disconnect
@@ -284,8 +284,8 @@ connect() {
   remove_note request
 }
 
-# Whether on-leader has made this very process the master. Without a note, the sign of a promotion is a field that exists only
-# while min-replicas-to-write is set.
+# Whether on-leader has made this Redis process the master. If the note `promoted` is missing, this relies on an INFO field that exists
+# only while min-replicas-to-write is set.
 is_promoted() {
   local promoted=
   if [[ -s $notes.promoted ]]; then read -r promoted < "$notes.promoted"; fi

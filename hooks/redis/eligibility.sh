@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034  # The hooks use the variables.
-# May this server become the master? The functions need what read_state reads, and those that fail set `problem`.
+# Decides whether this server may become the master. Call read_state first. A function that fails sets `problem`.
 
 # Prints the master of each line `replicaof` in the file $1 and in those that it includes, in the order in which Redis reads them.
 list_masters() {
@@ -15,8 +15,8 @@ list_masters() {
 
 boots_without_master() { [[ $(list_masters "$1" | tail -n 1) =~ [[:space:]]0$ ]]; }
 
-# The *boot line*, `replicaof 127.0.0.1 0`, may be on the command line, which Redis overwrites. So only the role in which Redis has started shows that the
-# line is missing. A note keeps that fact when the role changes.
+# Whether Redis started as a master, which shows that the *boot line* `replicaof 127.0.0.1 0` is missing. The line cannot be checked
+# directly, as it may be on the command line, which Redis overwrites. A note keeps the result after the role changes.
 has_booted_as_master() {
   if [[ ${ours[role]} == master ]] && ! is_promoted && ask info commandstats && [[ ! $answer =~ cmdstat_(replica|slave)of ]]; then
     write_note booted-as-master "${ours[run_id]}" || return 0
@@ -70,7 +70,7 @@ note_role() {
 }
 
 # Call keep_boot_line first. Without a directory for the notes, the server's past is unknown.
-# A master that goes on after a pause is not refused, because that would protect nothing.
+# A master that continues after a pause of the election is accepted, because refusing it would protect no data.
 may_become_master() {
   problem="is a replica of a master that has not been elected yet; start conclave there"
   [[ ${ours[master_link_status]:-} != up ]] || has_had_role || ! make_notes_directory 2> /dev/null || return 1

@@ -3,7 +3,7 @@
 # shellcheck source-path=SCRIPTDIR
 . "${BASH_SOURCE[0]%/*}/eligibility.sh"
 
-# After read_theirs has failed: whether a client would fail to connect too. A Redis at maxclients does not count.
+# Call this after read_theirs has failed. Returns whether a client would fail to connect too. A Redis at maxclients counts as reachable.
 is_out_of_reach() {
   [[ -z ${answer// /} || $answer == *DENIED* || $answer == *'Could not connect'* && $answer != *SSL* ]]
 }
@@ -25,8 +25,8 @@ has_own_address() {
 # A master is out of reach after this many probes in a row without any answer. A refused connection counts at once.
 SILENT_PROBES_MAX=15
 
-# Like read_theirs, for this server's own address. A busy machine is silent too, so this fails only after $1 silences in a row.
-# Sets `silences` to that count, which a note keeps for `check`.
+# Like read_theirs, for this server's own address. A busy host may time out too, so this fails only after $1 timeouts in a row. Sets
+# `silences` to the number of timeouts, and saves the number in a note for `check`.
 probe_own_address() {
   local status=0
   silences=0
@@ -45,13 +45,13 @@ examine_address() {
   ! has_own_address || probe_own_address "$1" || ! is_out_of_reach
 }
 
-# Whether somebody has turned min-replicas-to-write off. The note of set-copies is written before its change, and removed after.
+# Whether min-replicas-to-write was turned off by somebody other than set-copies. The note `alone` exists whenever set-copies has it off.
 writes_alone_unasked() {
   [[ -z ${ours[min_slaves_good_slaves]:-} && ${REDIS_MIN_REPLICAS:-1} != 0 && ! -e $notes.alone ]] &&
     ask info replication && [[ $answer == *role:master* && $answer != *min_slaves_good_slaves* && ! -e $notes.alone ]]
 }
 
-# This does not go by the role in the election, because in a pause the master has none.
+# Uses Redis's own role instead of the role in the election, because the master has no role while the election is paused.
 report_refused_writes() {
   local refuses="would refuse writes as the master"
   if [[ ${ours[role]} == master ]]; then refuses="refuses writes"; fi
@@ -65,8 +65,8 @@ report_refused_writes() {
   fi
 }
 
-# WAIT counts every replica, even one without a candidate. A replica that has rebooted may be listed twice, and a dead one falls silent.
-# A client that only fetches a dump has neither a port nor an offset.
+# Reports how many replicas can acknowledge a WAIT, including replicas that are not candidates. Skips dead replicas, the second entry
+# of a rebooted replica, and clients that only fetch a dump, which have neither a port nor an offset.
 report_acknowledgers() {
   local i
   local -A replicas=()
@@ -78,7 +78,7 @@ report_acknowledgers() {
 
 examine_leader() {
   problem="should be the master, but is a replica"
-  # A server with keys has replaced this one; see on-follower. Further checks would change nothing.
+  # on-follower on a server with keys has demoted this empty leader. Report a crash, because further checks would change nothing.
   if [[ ${ours[role]} != master && -s $notes.promoted && $(< "$notes.promoted") == "${ours[run_id]}" ]] && ! has_keys; then
     problem="is empty, and has been made a replica"
     report crashed
@@ -117,7 +117,7 @@ examine_follower() {
   is_leader_unreachable=
   problem="is not a replica of ${CONCLAVE_LEADER?}"
   parse_address "$CONCLAVE_LEADER" && { follows "$host" "$port" || follows 127.0.0.1 0; } || return 1
-  # After lost packets, a link can stay up and carry nothing until repl-timeout. A master sends at least its pings.
+  # After packet loss, a link can stay up but carry nothing until repl-timeout. A working link carries at least the master's pings.
   if ((${ours[master_last_io_seconds_ago]:-0} >= 10)) && read_setting repl-ping-replica-period &&
     ((ours[master_last_io_seconds_ago] > value + 3)); then
     report "warning receives nothing from $CONCLAVE_LEADER, although its link seems to be up [link_silent]"
@@ -134,16 +134,16 @@ examine_follower() {
   [[ ${ours[master_link_status]} != up ]] || return 0
   if follows "$host" "$port"; then
     problem="does not replicate from $CONCLAVE_LEADER; check masterauth, and Redis's log"
-    # The leader has restarted with less data. As a master, it would overwrite this server's data before on-follower has saved them.
+    # Detach if the leader has restarted with less data. Otherwise it would overwrite this server's data before on-follower has saved them.
     if ! leader_has "${ours[master_replid]}" "${ours[master_repl_offset]}"; then ask replicaof 127.0.0.1 0 || true; fi
   fi
   [[ ${theirs[role]:-} != master ]]
 }
 
-# It needs what read_state reads, and what keep_boot_line sets.
+# Call read_state and keep_boot_line first.
 examine() {
   problem="is loading its data"
-  # While it loads, Redis answers only between two parts of its file.
+  # While loading, Redis responds only between chunks of its file, so a response shows progress.
   [[ ${ours[loading]} == 0 ]] || { report progress && return 1; }
   if ((${CONCLAVE_HOOK_PROTOCOL:-0} >= 3)); then
     report position-unit bytes
@@ -153,7 +153,7 @@ examine() {
   case ${CONCLAVE_ROLE:-none} in
     leader) examine_leader; return ;;
     follower) examine_follower "$@" ;;
-    # A master that was out of reach has the most data, and would be elected again at once.
+    # A former master that was unreachable must be reachable again. It has the most data, and would otherwise be re-elected at once.
     *) may_become_master && { [[ ! -e $notes.unreachable ]] || { examine_address 1 && remove_note unreachable; }; } ;;
   esac || return 1
   # If conclave does not say whether the candidate has --never-lead, only on-leader refuses.

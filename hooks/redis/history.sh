@@ -45,13 +45,13 @@ create_backlog() {
   [[ ${ours[repl_backlog_active]} == 1 ]]
 }
 
-# Notes which process was promoted, the ID that it got, and the latest ID to which it has changed since.
+# Records the promoted process, the replication ID $1 that it got at the promotion, and its current replication ID.
 note_names() { write_note names "${ours[run_id]} $1 ${ours[master_replid]}" || true; }
 
-# Reports the earlier names of the history $1. An ID qualifies only if no other server can have continued it differently.
+# Reports the earlier replication IDs of the history $1. An ID is reported only if no other server can have written different data under it.
 report_former_histories() {
   local run first latest
-  # The second ID names the same data until the first write under the new ID.
+  # master_replid2 identifies the same data as master_replid until the first write under the new ID.
   if [[ $1 == "${ours[master_replid]}" ]] && ((ours[master_repl_offset] < ours[second_repl_offset])); then
     report "former-history ${ours[master_replid2]}"
   fi
@@ -61,7 +61,7 @@ report_former_histories() {
     return 0
   fi
   if [[ $run == "${ours[run_id]}" && $latest != "${ours[master_replid]}" ]]; then
-    # A renaming leaves no second ID, or the noted one. Any other is that of a master which somebody has made this server follow.
+    # If Redis changed its ID by itself, master_replid2 is zero or the recorded ID. Any other value means that it has followed another master.
     if [[ ${ours[master_replid2]} == *[!0]* && ${ours[master_replid2]} != "$latest" ]]; then
       remove_note names
       return 0

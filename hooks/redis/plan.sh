@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# When may the leader overwrite this server's data? This file decides that. It reads no file and asks no server.
+# Decides whether the leader may overwrite this server's data. This file reads no file and asks no server.
 #
 # `plan_following` takes the facts NAME=VALUE that `gather_facts` and on-follower print, and prints one of these plans:
 #
@@ -13,7 +13,7 @@ plan_following() {
   local -A fact=()
   local name value
   while IFS='=' read -r name value; do fact[$name]=$value; done
-  # A strange server may have put anything into a number, and (( )) would run it.
+  # Validate the numbers, because (( )) would execute code that an untrusted server has put in their place.
   for name in position leader_position leader_fork; do
     [[ ${fact[$name]:-} =~ ^(0|[1-9][0-9]*)$ ]] || fact[$name]=-1
   done

@@ -1,16 +1,16 @@
 # shellcheck shell=bash disable=SC2034  # The hooks use the variables.
 # Finds out how much data Redis has.
 #
-# The position is the replication offset, except after a start from an append-only file, which does not keep the offset. But the
-# file grows by the same commands as the offset. So a note says which size belonged to which offset, and the size after
-# the start gives the difference. The note is stored beside the file, so that a backup of the directory has a matching note.
+# The position is the replication offset. A start from an append-only file loses the offset, but the file grows by the same bytes as
+# the offset. So a note records a file size together with its offset, and the offset after a start is computed from the file's growth.
+# The note is stored beside the file, so that a backup of the directory has a matching note.
 
 # shellcheck source-path=SCRIPTDIR
 . "${BASH_SOURCE[0]%/*}/history.sh"
 
 noted='' writer='' note_failed=''
 
-# Sets `note`, and two signs of the file's last rewrite: its time `born`, and its `serial` number. Each is 0 if it is unknown.
+# Sets `note` to the note's path, and `born` and `serial` to the time and number of the append-only file's last rewrite (0 if unknown).
 # It also clears `survivor`, which find_surviving_file sets.
 find_append_only_file() {
   local directory name file
@@ -31,12 +31,12 @@ find_append_only_file() {
   done
 }
 
-# Since version 7, a rewrite begins a new incremental file, which outlasts the rewrite. The new base file has only the writes
-# before that, and a power cut can take the later ones. So this sets `survivor` to the file's number and the offset at which it
-# begins. It needs `note` and `size`.
+# Since version 7, a rewrite begins a new incremental file, which remains after the rewrite. The new base file has only the earlier
+# writes, and a power cut can lose the later writes. So this sets `survivor` to the incremental file's number and the offset at which
+# that file begins. It needs `note` and `size`.
 #
-# It fails if the files do not get every write. That is so if the rewrite follows a full synchronization, or has turned
-# appendonly on, which shows in a temporary file.
+# It fails if some writes do not reach the files. This happens if the rewrite follows a full synchronization, or was started by turning
+# appendonly on. A temporary file shows these cases.
 find_surviving_file() {
   local stem=${note%.conclave} newest files sizes bytes rest=$size
   [[ -n ${ours[aof_rewrites]:-} && $note != "$notes".* && ! -e ${stem%/*}/temp-${stem##*/}.incr ]] && read_manifest || return 1
@@ -50,8 +50,8 @@ find_surviving_file() {
   ((rest >= 0)) && survivor="$newest $((position - rest))"
 }
 
-# Before version 7, the old file gets every write during a rewrite, unless that rewrite has turned appendonly on or follows a
-# full synchronization. Redis does not say which it is, but the monitor can see the file grow during one and the same fork.
+# Before version 7, the old append-only file gets every write during a rewrite, unless the rewrite follows a full synchronization or turning
+# appendonly on. Redis does not report which case applies, so this checks whether the file grows while the same rewrite is running.
 watched_fork='' watched_size=0
 is_old_file_growing() {
   local -A fresh=()
@@ -75,7 +75,7 @@ read_manifest() {
   ((newest > 0))
 }
 
-# If a rewrite has begun or ended meanwhile, we have looked at other files than those that Redis has told us about.
+# Whether no rewrite has begun or ended since INFO was read. After a rewrite, the files that we examined would not match INFO.
 has_same_files() {
   local -A later=()
   local field
@@ -95,16 +95,16 @@ recall_position() {
   # Since version 7, Redis begins with a small base file, which it counts only after a restart.
   if [[ ${BASH_REMATCH[4]} == 0 && -n ${ours[aof_rewrites]:-} ]]; then noted_size=$((noted_size + ours[aof_base_size])); fi
   if ((born == 0 || born != noted_born)); then has_keys || return 1; fi
-  # A file that is older than the note comes from a backup. So does a newer file without a higher serial number, since clocks differ.
+  # Reject a file from a backup. Such a file is older than the note, or, as clocks differ, newer but without a higher serial number.
   ((born >= noted_born && serial >= noted_serial)) || return 1
   [[ -z $second ]] || ((born == noted_born || serial > noted_serial)) || return 1
-  # The size of a file that has been rewritten tells nothing.
+  # The file's size can be compared with the note only if the file has not been rewritten since.
   if ((born == noted_born && serial == noted_serial && (born != 0 || ${ours[aof_rewrites]:-0} == 0))); then
     offset=$((offset + size - noted_size))
   elif [[ $third =~ ^increment\ ([1-9][0-9]*)\ (-?[0-9]+)$ ]]; then
     number=${BASH_REMATCH[1]} start=${BASH_REMATCH[2]}
     read_manifest && ((newest >= number)) || return 1
-    # If a further rewrite has removed the file, its base file has all that was noted.
+    # If a later rewrite has removed the incremental file, the new base file has everything up to the noted offset.
     if bytes=$(stat -Lc %s -- "${note%.conclave}.$number.incr.aof" 2> /dev/null); then offset=$((start + bytes)); fi
   fi
   history=${line%% *}
@@ -123,8 +123,8 @@ note_position() {
   writer=$!
 }
 
-# Redis may restart, with older data or none, between the last reading of its position and its promotion. So whoever
-# tells conclave a position first notes which process it is from, and on-leader compares that.
+# Redis may restart, with older data or none, between the last reading of its position and its promotion. So this records the process's
+# run id before a position is reported, and on-leader compares the run id.
 noted_run=''
 note_reading() {
   [[ $noted_run != "${ours[run_id]}" ]] || return 0
@@ -132,9 +132,9 @@ note_reading() {
   write_note reading "$noted_run" || true
 }
 
-# Tells conclave in which history `position` counts.
+# Reports the replication ID that `position` belongs to.
 report_history() {
-  # A leader that has restarted has begun no history.
+  # Skip a leader whose Redis has restarted since its promotion, because the new replication ID does not belong to this term.
   if [[ ${CONCLAVE_ROLE:-} != leader ]] || is_promoted; then
     report "history $history"
     report_former_histories "$history"
@@ -142,10 +142,10 @@ report_history() {
   if [[ ${CONCLAVE_ROLE:-} == none && ${ours[role]} == master ]] && has_keys; then report own-history; fi
 }
 
-# The offset of data that are foreign to the election cannot be compared with the others'. on-follower writes a substitute into the note `standing`.
+# If this server's data predate the election, its offset is not comparable. Use the position that on-follower has written to `standing` instead.
 apply_standing() { if [[ -s $notes.standing ]] && has_keys; then read -r position < "$notes.standing" || true; fi; }
 
-# It forgets the reading, so that a note which nobody renews prevents one promotion at most.
+# Whether Redis has restarted since note_reading. If so, this removes the note, so that a stale note prevents at most one promotion.
 has_restarted_since_reading() {
   local run
   [[ -s $notes.reading ]] && read -r run < "$notes.reading" && [[ $run != "${ours[run_id]}" ]] && remove_note reading
@@ -172,8 +172,8 @@ find_position() {
     elif [[ ${ours[aof_rewrite_scheduled]} == 0 && -z $writer ]]; then
       # Ordinary writes move offset and size alike, and need no new note.
       state="$history $((position - size)) ${ours[aof_base_size]} ${ours[aof_rewrite_in_progress]} ${ours[aof_rewrites]:-}"
-      # After a rewrite that no check has seen, only the noted offset is left. No replica can replace a master that goes on alone and seems to
-      # have lost data, so that master notes every position.
+      # After a rewrite that no check has seen, a restart recovers only the noted offset, and the master would seem to have lost data.
+      # Under --go-alone no replica could replace that master, so it notes every position.
       if [[ -e $notes.alone ]]; then state+=" $position"; fi
       if [[ $state != "$noted" ]]; then
         find_append_only_file || return 1
@@ -184,6 +184,6 @@ find_position() {
       fi
     fi
   fi
-  # Data of unknown age is still more than none.
+  # A server with keys but no known offset must still rank above an empty server.
   if ((position == 0)) && has_keys; then position=1; fi
 }

@@ -2,7 +2,7 @@
 # Does this server take writes as the master, and could it follow each of the others? Open connections outlast a new password, so
 # every test here logs in anew. periodic.sh runs the tests.
 
-# The hooks' own certificate is in use all the time, at this server and at the leader. So it is seldom tried at the server $1.
+# Tries the hooks' own certificate at the server $1. This runs seldom, because the checks use the certificate all the time here and at the leader.
 try_hooks_certificate() {
   [[ ${replica_cli[*]} != "${cli[*]}" ]] && ! is_postponed "hooks:$1" '' || return 0
   try_replication "$1" "$login" "${cli[@]}" && postpone_success "hooks:$1" ''
@@ -19,7 +19,7 @@ test_peer() {
   elif [[ $problem != *firewall* ]]; then
     postpone "$test" "$inputs" 50 "$TEST_INTERVAL_S" "$problem [cannot_follow]"
   elif [[ $2 != none || $problem != *'nothing listens'* ]]; then
-    # A server that has died soon leaves the list of peers. In a pause, the operator may have stopped it.
+    # Wait before warning, because a dead server soon leaves the list of peers. While the election is paused, a stopped peer may be deliberate.
     finding 20 "$problem [peer_unreachable]"
   fi
 }

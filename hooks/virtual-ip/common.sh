@@ -79,8 +79,8 @@ examine() {
   esac
 }
 
-# Runs a command while the kernel's setting in the file $1 is on, and then puts the operator's value back. The lock keeps
-# the hooks of another election from doing that too early.
+# Turns on the kernel setting in the file $1, runs a command, and restores the operator's value. The lock keeps the hooks of another
+# election from restoring the value while the command runs.
 with_setting() (
   local file=$1 before
   exec 9< "$file"

@@ -40,7 +40,8 @@ struct MemberRequest {
   bool is_only_if_needed = false;
 };
 
-// The next three functions refuse a change, or fail with invalid_argument if names or ports clash.
+// The next three functions return an error if the change is not allowed. If names or ports clash,
+// the error is invalid_argument.
 
 // Checks the request against the site alone, without asking the cluster.
 Result<void> check_request(const Site& site, const MemberRequest& request);

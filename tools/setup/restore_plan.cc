@@ -162,8 +162,8 @@ Result<RestoreTarget> restore_target(const Bundle* bundle, const HostFacts& host
   std::string& settings = target.host.server_settings;
   if (bundle != nullptr) {
     if (bundle->kind != Bundle::Kind::member) return refusal("the bundle is not a member's");
-    // The printed command names one member's bundle, and may be pasted on another member. --force
-    // does not skip this check, because sites with forwarded addresses always need --force.
+    // Refuse another member's bundle, since a user may paste the same restore command on every
+    // host. --force does not skip this check, because sites with forwarded addresses always use it.
     const std::string own_name = host.server_setting("NAME");
     if (own_name != bundle->name && bundle->site.find(own_name) != nullptr &&
         !host.server_setting("INITIAL_CLUSTER").empty()) {
@@ -293,7 +293,7 @@ Result<RestorePlan> plan_restore(const std::string& id, const RestoreTarget& tar
   // Name all risks at once, because --force accepts all of them.
   if (!plan.warnings.empty() && !is_forced)
     return refusal(joined(plan.warnings, "; also, ") + ". To go on regardless, add --force");
-  // Only warn here, because a silent member is usually lost, and the old data is often damaged.
+  // These cases only warn: an unreachable member is usually lost, and old data is often damaged.
   if (const auto& urls = facts.former_peer_urls;
       urls.empty() ? !target.member.initial_cluster.empty() : urls != configured_peer_urls(host)) {
     plan.warnings.push_back(

@@ -41,7 +41,8 @@ class WriteCosts {
   api::Reply<void> check_memory(const Cost& cost) const;
   // Records the cost of the entry that was just appended to the log.
   void appended(const Cost& cost);
-  // Returns the bytes that this leader's appended but unapplied entries will copy.
+  // Returns how many bytes of values the pending entries will copy for puts with ignore_value. An
+  // entry is pending if this Raft leader has appended it but not yet applied it.
   std::uint64_t copies_under_way() const;
 
  private:

@@ -9,11 +9,11 @@
 
 namespace conclave::transport {
 
-// Decides which links should stay on gRPC because their direct connections keep failing. Some
-// firewalls let an unknown protocol connect, and then drop it after a few packets.
+// Counts each peer's failed direct (non-gRPC) connections, so that a peer with frequent failures
+// stays on gRPC. Some firewalls let an unknown protocol connect, and drop it after a few packets.
 //
-// A failure counts only if the caller returns on the same gRPC connection. A restart or a partition
-// ends the gRPC connection too, so it does not count. Not thread-safe.
+// Failures are counted per gRPC connection. A restart or a partition also ends the gRPC connection,
+// so the count then starts again at zero. Not thread-safe.
 class DirectFailures {
  public:
   using Time = std::chrono::steady_clock::time_point;

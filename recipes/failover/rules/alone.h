@@ -25,7 +25,7 @@ bool has_unreplicated_writes(const Entry& entry);
 // Whether the stored --go-alone request still applies. The request stays valid if the same leader
 // is re-elected, and lapses when another candidate is promoted.
 bool is_asked_to_go_alone(const Snapshot& snapshot, const History& history);
-// Returns why the leader cannot go on alone, or "" if it can. The election must have a leader.
+// Returns why --go-alone must be refused, or "" if it is allowed. Requires an elected leader.
 std::string why_not_alone(const Snapshot& snapshot);
 // Returns the name of a candidate that could be promoted although it lacks the unreplicated writes
 // of `leader`, or "" if there is no such candidate.

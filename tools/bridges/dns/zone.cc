@@ -233,7 +233,8 @@ class DnsZone::Reply {
  private:
   const ldns_rr& question() const { return *ldns_rr_list_rr(ldns_pkt_question(packet_.get()), 0); }
 
-  // Adds the CNAME target's address, as dnsmasq and libc follow no alias. Returns false if full.
+  // Adds the address of the CNAME's target, because dnsmasq and libc do not look the target up
+  // themselves. Returns false if the record does not fit into the response.
   bool add_address_of_alias(const ldns_rdf* name, std::string_view host) {
     const std::string bytes = address_of_host(host);
     if (!asks_for_address(bytes)) return true;

@@ -66,7 +66,7 @@ class GuardedStore final : public PartialStore {
   }
 
  private:
-  // Removes the guard's reads from the response and updates `guard`. Returns false if it failed.
+  // Strips the guard's reads from `response` and updates `guard`. False if a guarded key changed.
   static bool take_revisions(std::vector<Compare>& guard, TxnResult& response) {
     for (auto compare = guard.rbegin(); compare != guard.rend(); ++compare) {
       const std::vector<KeyValue>& kvs = std::get<GetResult>(response.results.back()).kvs;
@@ -222,7 +222,8 @@ Result<void> carry_out(Store& store, const Action& action, std::string& warning,
   if (!guard) return guard.error();
   // Check the guard first, because a recipe that finds nothing to write would never evaluate it.
   if (Result<void> holds = check_guard(store, *guard); !holds) return holds;
-  // Breaking a lock has its own guard, and must not fail if the holder leaves between the writes.
+  // Skip GuardedStore when breaking a lock. The recipe checks the holder itself, and must not fail
+  // if the holder releases the lock between two of the recipe's writes.
   if (action.kind == Action::Kind::break_lock) return call_recipe(store, action, warning, stop);
   const auto guarded = std::make_shared<GuardedStore>(store, *guard);
   Result<void> done = call_recipe(*guarded, action, warning, stop);

@@ -11,7 +11,7 @@ const dialog = /** @type {HTMLDialogElement} */ (document.getElementById("ask"))
 /** @type {Question | null} */
 let asked = null;
 let toastTimer = 0;
-/** What was typed for a refused action, while that is being offered again. @type {Record<string, string>} */
+/** The user's input for a refused action, kept while the action is offered again. @type {Record<string, string>} */
 let retyped = {};
 
 /** @param {string} tone @param {string} text */
@@ -21,9 +21,9 @@ function toast(tone, text) {
   toastTimer = setTimeout(() => draw("toast"), tone === "good" ? 4000 : 15000);
 }
 
-/** The second half of a double tap must not answer a question or a warning that has just appeared. */
+/** Ignores clicks for 500 ms, so that a double tap cannot confirm a question or a warning that has just appeared. */
 const disarmBriefly = () => dialog.animate({ pointerEvents: ["none", "none"] }, 500);
-/** Nor must a second Enter, in the field that has just got the focus. @param {KeyboardEvent} event */
+/** Ignores Enter if the key repeats, or if the dialog has only just appeared. @param {KeyboardEvent} event */
 const onkeydown = ({ key, repeat }) => key !== "Enter" || !(repeat || dialog.getAnimations().length > 0);
 
 /** @param {unknown} error */
@@ -32,11 +32,11 @@ function outcomeOf(error) {
   return capital(messageOf(error)) + (isKnown ? "." : ". It is unknown whether this was done: look before you repeat it.");
 }
 
-/** What an action is about, whichever state that is in. @param {Action} action */
+/** Identifies the item that an action applies to, regardless of the item's state. @param {Action} action */
 const subjectOf = ({ kind, name, target, key }) => visible(JSON.stringify([name, kind.endsWith("silence") ? key : target]));
 
 /**
- * Replaces a refused question by what the page shows of its subject, and by the page's own button for it.
+ * After an action is refused, shows the item's current state in the dialog, with the page's current button for the item.
  * @param {Question} question @param {string} refusal @param {Record<string, string>} typed
  */
 function showRefusal(question, refusal, typed) {
@@ -146,7 +146,7 @@ export function actionButton(may, question) {
   }, question.verb);
 }
 
-/** Nothing for a finding that cannot be silenced. @param {Finding} finding */
+/** Returns null for a finding that cannot be silenced. @param {Finding} finding */
 export function silenceButton({ key, seen = "", may = false, section, name, text, silence }) {
   if (!key) return null;
   const item = name || `the ${section}`;

@@ -1,8 +1,8 @@
-// Pages are described as trees of plain objects, and the document is changed to match. So focus,
-// selection and scrolling outlive an update, and users' text can only ever become text.
+// A small virtual DOM: pages are trees of plain objects, and the document is patched to match. So focus, selection and scrolling
+// survive an update, and users' text is never parsed as HTML.
 
 const SVG_TAGS = new Set(["svg", "path", "line", "circle"]);
-// Bytes that are no UTF-8 (see page_text.h), and characters that hide or reorder others.
+// Matches bytes that are not valid UTF-8 (see page_text.h), and characters that hide or reorder other characters.
 // eslint-disable-next-line no-control-regex
 const UNSEEN = /[\u{10fe80}-\u{10feff}\x00-\x1f\x7f-\x9f\u200b\u2028-\u202e\u2066-\u2069\ufeff]/gu;
 

@@ -10,7 +10,7 @@ function everybody(election) {
 }
 
 /**
- * Candidates that share a value, such as a virtual address, are told apart as --hand-over does it.
+ * Names a candidate as --hand-over expects, even if several candidates share a value, such as a virtual address.
  * @param {{value: string, host: string}} one @param {{value: string, host: string}[]} all
  */
 function nameAmong(one, all) {

@@ -7,7 +7,7 @@ const box = (x, y, width, height) =>
   `M${x + 1.5} ${y}h${width - 3}q1.5 0 1.5 1.5v${height - 3}q0 1.5-1.5 1.5` +
   `h${3 - width}q-1.5 0-1.5-1.5v${3 - height}q0-1.5 1.5-1.5z`;
 
-/** Strokes in a square of 20. @type {Record<string, string>} */
+/** The SVG path of each icon, on a 20 by 20 grid. @type {Record<string, string>} */
 const PATHS = {
   overview: box(3, 3, 6, 8) + box(12, 3, 5, 4.5) + box(3, 14, 6, 3.5) + box(12, 10.5, 5, 7),
   locks: `${box(4, 9, 12, 8.5)}M6.8 9V6.2a3.2 3.2 0 0 1 6.4 0V9M10 12.5v1.5`,

@@ -11,12 +11,12 @@ const nothing = () => ({ key: "", revision: "", error: "", isBusy: false, picked
   /** @type {Version[]} */ versions: [] });
 let history = nothing();
 
-/** Drops the values, for the next user of this browser. */
+/** Drops the fetched values, so that the next user of this browser cannot see them. */
 export function forgetValues() {
   history = nothing();
 }
 
-/** @param {string} revision  at which to begin @param {Version[]} newer  those that are known already */
+/** @param {string} revision  the revision to start at @param {Version[]} newer  the versions already fetched */
 async function fetchVersions(revision, newer) {
   const own = history;
   own.isBusy = true;
@@ -53,7 +53,7 @@ function tree(levels, depth) {
     entries.length < total && h("li", null, more(entries.length, total)));
 }
 
-/** The lines that the version before lacks are marked. @param {Version} version @param {Version | undefined} before */
+/** Shows a value, and marks the lines that are new. @param {Version} version @param {Version | undefined} before */
 function valueText(version, before) {
   if (version.bytes === 0) return h("p.more", null, "The value is empty.");
   const lines = version.value.split(/(?<=\n)/);
@@ -112,7 +112,7 @@ function valueCard(key, revision) {
     versionsOf(key));
 }
 
-/** @param {Keys} page @param {Route} route  that the page is for; the address may be ahead of it */
+/** @param {Keys} page @param {Route} route  the route that `page` was fetched for; the URL may have changed since */
 export function keys(page, route) {
   const found = page.levels[0].total;
   const count = route.filter ? `${number(found)} of ${counted(page.all, "key")} match.` : counted(page.all, "key");

@@ -60,7 +60,7 @@ export async function logOut() {
 
 let following = new AbortController();
 
-/** Returns the tag of what the page has then. @param {string} tag @param {AbortSignal} signal */
+/** Waits for data newer than `tag`, redraws, and returns the new tag. @param {string} tag @param {AbortSignal} signal */
 async function poll(tag, signal) {
   const route = state.route;
   const query = new URLSearchParams({ ...route, after: tag });

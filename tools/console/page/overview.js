@@ -76,7 +76,7 @@ function silenceRow({ problem, author, reason, until_ms, key, seen, may }) {
 export function overview(page) {
   const problems = state.frame?.problems ?? {};
   const answering = page.members.filter((member) => member.role !== "unreachable").length;
-  /** A count of 0 says nothing if some keys are hidden. @param {1 | 2 | 3 | 4} column @param {string[]} sections
+  /** A count of 0 becomes unknown if the user may not read some keys. @param {1 | 2 | 3 | 4} column @param {string[]} sections
    * @returns {[number, number | null][]} */
   const series = (column, ...sections) => page.samples.map((sample) =>
     [sample[0], sample[column] === 0 && sections.some((one) => state.frame?.unknown[one]) ? null : sample[column]]);

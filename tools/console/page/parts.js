@@ -18,7 +18,7 @@ const LOOKS = {
   skipped: ["plain", "skip"], aborted: ["plain", "skip"], idle: ["plain", "skip"],
 };
 
-/** A state, by colour, shape and word. @param {string} name @param {string} [text] */
+/** Shows a state as a badge with a colour, an icon and a label. @param {string} name @param {string} [text] */
 export function badge(name, text = capital(name)) {
   const [tone, shape] = LOOKS[name] ?? ["plain", "idle"];
   return h("span.badge", { class: tone }, icon(shape), text);
@@ -90,7 +90,7 @@ export function more(shown, total, href = here({ limit: String(Math.max(shown * 
   return h("p.more", null, `${number(shown)} of ${number(total)}`, canGrow && h("a", { href }, "Show more"));
 }
 
-/** Agrees with advised_command() of the server. @param {string} words the verb, and what follows it */
+/** Builds a command line like the server's advised_command(). @param {string} words the verb and its arguments */
 export function advisedCommand(words) {
   const namespace = state.frame?.namespace;
   if (!namespace) return `conclave ${words}`;
@@ -139,7 +139,7 @@ export function listPage(page, { noun, about, hint, command }, body) {
   ];
 }
 
-/** Stands in for "there is none" if the visitor cannot see that. @param {string} section */
+/** Replaces the "no items" message if the user cannot see the section's items. @param {string} section */
 export function unknownItems(section) {
   const why = state.frame?.unknown[section];
   return why && empty("search", "Unknown", `${capital(why)}.`);
@@ -161,14 +161,14 @@ export function legend(counts) {
     h("span", null, h("i.mark", { class: `is-${name}` }), h("b", null, number(count)), ` ${name}`)));
 }
 
-/** @type {WeakMap<Zone[], VNode>} thousands of cells are described once for each answer */
+/** @type {WeakMap<Zone[], VNode>} caches each grid per response, because a grid can have thousands of cells */
 const grids = new WeakMap();
-/** @type {Map<string, VNode>} the cells of the last grid, most of which the next one has, too */
+/** @type {Map<string, VNode>} the cells of the last grid, which the next grid mostly reuses */
 let marks = new Map();
 const NAMED_CELLS_MAX = 80;
 
 /**
- * A click on a cell chooses it for the table below, whose filter does the same for a keyboard.
+ * A click on a cell shows that item in the table below. Keyboard users get the same result with the table's filter.
  * @param {Zone[]} zones
  * @param {string} markedAs  what the mark of a cell means
  */
@@ -207,7 +207,7 @@ export function grid(zones, markedAs) {
   return made;
 }
 
-/** Beside a table of which one row is chosen. */
+/** The "Show all" button beside a table that shows only the chosen row. */
 export function chosenChip() {
   return state.route.chosen && h("a.button.chosen", { href: here({ chosen: "" }) }, icon("bad"), "Show all");
 }

@@ -30,14 +30,14 @@ function detailsOf(live) {
   return own;
 }
 
-/** Nothing for a task that has attempts left. @param {Queue} queue @param {Task} task */
+/** Returns no button for a task that has attempts left. @param {Queue} queue @param {Task} task */
 const retryButton = ({ name, may }, { id, seen }) => seen && actionButton(may, {
   action: { kind: "retry_task", name, target: id, seen },
   verb: "Retry", title: `Retry the task ${id}?`, done: `Retrying ${id}`,
   text: "The task starts next. It keeps its checkpoint, and gets all its attempts anew.",
 });
 
-/** Nothing unless a failed task of this queue is chosen. @param {Queue} queue @param {typeof details} fetched */
+/** Shows the chosen task's failure, if the task is in this queue. @param {Queue} queue @param {typeof details} fetched */
 function failureCard(queue, { reason, output }) {
   const task = queue.name === state.route.name &&
     [...queue.failed_tasks, ...queue.retrying_tasks.filter((one) => one.attempts > 0)]

@@ -9,16 +9,16 @@ export const state = {
   shown: null,
   /** @type {{title: string, color: string} | null} set while the visitor has to log in */
   login: null,
-  /** Why the console's process does not answer; empty: it does. */
+  /** Why the console is unreachable, or empty if it responds. */
   offline: "",
-  /** When the visitor paused the updates; 0: they run. */
+  /** When the user paused the updates, or 0 if they are not paused. */
   pausedAt: 0,
   clockOffsetMs: 0,
   redraw: () => {},
   redrawDialog: () => {},
 };
 
-/** By the console's clock, which stands still while updates are paused. */
+/** Returns the time by the console's clock. While updates are paused, returns the time of the pause. */
 export function now() {
   return state.pausedAt || Date.now() + state.clockOffsetMs;
 }
@@ -42,7 +42,7 @@ export function here(changes) {
   return link({ ...state.route, ...changes });
 }
 
-/** Several consoles may lie below one origin, so each has names of its own. @param {string} name */
+/** A stored browser setting. Its key includes the path, as several consoles may share one origin. @param {string} name */
 export function remembered(name) {
   const key = `conclave ${location.pathname} ${name}`;
   let value = "";

@@ -37,7 +37,7 @@ export function duration(ms) {
 /** @param {number} ms */
 export const relative = (ms) => (ms > now() + 1000 ? `in ${duration(ms - now())}` : `${duration(now() - ms)} ago`);
 
-/** Anybody may write a time into the store, and a date has limits. @param {number} ms */
+/** Clamps a time to the range of Date, because the store may hold any number. @param {number} ms */
 const bounded = (ms) => Math.max(0, Math.min(ms, 8e15));
 
 /** @param {number} ms */
@@ -56,7 +56,7 @@ function spelled(letter) {
   return all.map((byte) => `\\x${byte.toString(16).padStart(2, '0')}`).join('');
 }
 
-/** For a command that is shown. @param {string} word */
+/** Quotes a word for a shell command that the page displays. @param {string} word */
 export function shellWord(word) {
   if (visible(word) !== word) return `$'${word.replace(/[^\w ./:=,@%+-]/gu, spelled)}'`;
   return /^[\w./:=,@%+-]+$/.test(word) ? word : `'${word.replaceAll('\'', '\'\\\'\'')}'`;

@@ -71,7 +71,8 @@ class HookMachine {
   void extend(Instant now, Instant valid_until);
   // Call this when the candidate's process is gone.
   void abandon(Instant now);
-  // Call this when a job exits. The command counts as `succeeded` unless its deadline ended it.
+  // Call this when a job exits. For the leader's command, `succeeded` is false only if the command
+  // was terminated because the lease was about to expire.
   void on_end(Instant now, HookJob job, bool succeeded);
   // Call this when the running hook reports progress. Progress restarts the hook's timeout, but
   // never extends the lease's deadline.
