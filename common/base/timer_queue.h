@@ -18,6 +18,7 @@ class TimerQueue {
   TimerQueue() = default;
   explicit TimerQueue(std::pmr::memory_resource* memory) : waiting_(memory) {}
 
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): emplace() does move it
   Handle at(Time when, Work work) { return waiting_.emplace(when, std::move(work)); }
   Time next() const { return waiting_.empty() ? Time::max() : waiting_.begin()->first; }
 

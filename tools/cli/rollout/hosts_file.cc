@@ -244,7 +244,7 @@ std::wstring zone_without_spelling(const std::string& zone, bool hides_accents) 
   static const locale_t locale = unicode ? unicode : ::newlocale(LC_CTYPE_MASK, "C", nullptr);
   std::wstring plain;
   bool is_in_number = false;
-  for (wint_t c : std::filesystem::path(zone).wstring()) {
+  for (wint_t c : std::filesystem::path(zone).u32string()) {
     const bool is_accent = c >= 0x300 && c < 0x370;
     if (is_accent && !plain.empty()) plain.pop_back();
     if (is_accent || (hides_accents && c >= 0xc0 && c < 0x250)) c = 0xe9;
