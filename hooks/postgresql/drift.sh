@@ -64,9 +64,11 @@ DATABASE_URIS="SELECT 'postgresql:///' || regexp_replace(encode(textsend(datname
   WHERE datallowconn AND NOT datistemplate ORDER BY datname"
 
 # Checks whether a collation's version has changed. The test is repeated after a restart, which may load new libraries, and when the
-# WAL position changes. Each database costs a login, so a server with many databases does not repeat the test for a new position.
+# WAL position changes. Each database costs a login, so a server with many databases does not repeat the test for a new position,
+# and a server without a finding repeats the test at most every ten minutes.
 test_collations() {
   local each text='' inputs="$pid ${position:-}" wait=$UNTIL_CHANGED_S commands=('\set ON_ERROR_STOP off' "$CHANGED_DEFAULTS")
+  ! is_postponed sound-collations "$pid" || return 0
   ! is_postponed collations "$pid" && ! is_postponed collations "$inputs" && each=$(sql "$DATABASE_URIS" 2> /dev/null) || return 0
   for each in $each; do commands+=("\\connect -reuse-previous=on $each" "$CHANGED_COLLATION"); done
   each=$(PGAPPNAME=conclave sql "${commands[@]}" 2>&1) || true
@@ -79,5 +81,6 @@ test_collations() {
     inputs=$pid
     [[ -z $text ]] || wait=$POSTPONEMENT_MAX_S
   fi
+  [[ -n $text ]] || postpone sound-collations "$pid" '' "$POSTPONEMENT_MAX_S"
   postpone collations "$inputs" '' "$wait" "${text:+[collation] $text}"
 }
