@@ -36,6 +36,10 @@ class Examples(unittest.TestCase):
         self.assertIn("not the one that is shown", failures_of("$ echo a; echo b", "b", "a"))
         self.assertIn("not the one that is shown", failures_of("$ echo 10.0.0.1:80", "10.0.0.2:80"))
 
+    def test_addresses_keep_their_order(self) -> None:
+        hosts = [f"10.0.0.{number}:80" for number in range(1, 10)]
+        self.assertEqual(failures_of(*(f"$ echo {host} >> hosts" for host in reversed(hosts)), "$ sort hosts", *hosts), "")
+
     def test_a_saved_file_is_executable_only_if_the_page_says_so(self) -> None:
         text = "<!-- own server -->\n<!-- file: a.sh -->\n```sh\ntrue\n```\n```console\n$ ./a.sh\n```"
         self.assertIn("exit status 126", "".join(run_page(parse_page("page.md", text), [])))

@@ -112,6 +112,7 @@ def run_page(page: Page, programs: list[pathlib.Path], patience_s: float = PATIE
             return []
         with tempfile.TemporaryDirectory(prefix="manual-") as root, \
                 contextlib.closing(Sandbox(pathlib.Path(root), programs)) as sandbox:
+            sandbox.reserve_ports("\n".join(step.command for step in steps))
             run = PageRun(sandbox, patience_s)
             if not any(block.marked("own server") for block in page.blocks):
                 run.run_all(SERVER)

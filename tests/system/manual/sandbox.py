@@ -17,6 +17,22 @@ DEFAULT_LISTEN = {"catalog": "127.0.0.1:8500", "dns": "127.0.0.1:5300", "xds": "
 SYSTEM_FOLDER = re.compile(r"(?:(?<![\w./~])|(?<=://))/(?:etc|var|run|usr/local)/")
 
 
+def name_of(address: re.Match[str]) -> str:
+    host = "127.0.0.1" if address[1] in ("", "localhost", "0.0.0.0") else address[1]
+    return f"{host}:{address[2]}"
+
+
+def hold_port() -> socket.socket:
+    """While this socket is bound, the system gives its port to nobody who asks for a free one.
+
+    The socket does not listen, so a server that names the port can.
+    """
+    held = socket.socket()
+    held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    held.bind(("127.0.0.1", 0))
+    return held
+
+
 class Sandbox:
     """One bash with a directory of its own. close() ends all processes that it has started."""
 
@@ -55,19 +71,17 @@ class Sandbox:
         self.shell.stdin.write(line + "\n")
         self.shell.stdin.flush()
 
+    def reserve_ports(self, text: str) -> None:
+        """Gives the new addresses in the text ports that sort as the addresses do, because some commands sort by address."""
+        names = sorted({name_of(address) for address in ADDRESS.finditer(text)} - self.ports.keys())
+        self.ports.update(zip(names, sorted((hold_port() for _ in names), key=socket.socket.getsockname), strict=True))
+
     def free_address(self, address: re.Match[str]) -> str:
-        host = "127.0.0.1" if address[1] in ("", "localhost", "0.0.0.0") else address[1]
-        name = f"{host}:{address[2]}"
-        if name not in self.ports:
-            # While this socket is bound, the system gives the port to nobody who asks for a free one.
-            # It does not listen, so a server that names the port can.
-            self.ports[name] = socket.socket()
-            self.ports[name].setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            self.ports[name].bind(("127.0.0.1", 0))
-        return f"127.0.0.1:{self.ports[name].getsockname()[1]}"
+        return f"127.0.0.1:{self.ports[name_of(address)].getsockname()[1]}"
 
     def localized(self, text: str) -> str:
         """The text with free ports for its addresses, and with paths inside the sandbox."""
+        self.reserve_ports(text)
         text = SYSTEM_FOLDER.sub(lambda folder: f"{self.root}{folder[0]}", ADDRESS.sub(self.free_address, text))
         text = re.sub(rf"(?<![\w/])(?:/usr)?/s?bin/({'|'.join(SUCCEEDING)}|nginx|conclave|sudo)\b",
                       rf"{self.bin}/\1", text)
