@@ -23,6 +23,9 @@ class OnConclaved(Cloud):
         runs = self.hosts().get(host, {"runs": []})["runs"]
         return [" ".join(filter(None, [one["name"], one["id"], one["state"]])) for one in runs]
 
+    def comes_to_run(self, host: str, *runs: str) -> None:
+        self.until(f"{runs} on {host}", lambda: set(runs) <= set(self.runs_on(host)))
+
     def refuses(self, status: int, why: str, *words: object) -> None:
         self.assertEqual(self.conclave(*words).wait(), status, self.recent())
         self.assertIn(why, self.recent())
@@ -52,12 +55,14 @@ class OnConclaved(Cloud):
 
     def test_an_election_takes_any_name_of_a_host(self) -> None:
         candidates = {}
-        for machine in 2, 3:
+        for machine, role in (2, "leader"), (3, "follower"):
             self.shell(machine, f"hostname node{machine}.example")
             self.conclave_on(machine, "register", "web", ":8080", "--check", "true")
             candidates[machine] = self.conclave_on(machine, "elect", "db", "same", *HOOKS)
-            self.until("its records", lambda machine=machine: len(self.runs_on(f"node{machine}.example")) == 2)  # type: ignore[misc]
+            self.comes_to_run(f"node{machine}.example", f"db same {role}", f"web 10.0.{machine}.2:8080 up")
         for name, host in ("10.0.3.2", "node3.example"), ("node2", "node2.example"):
+            # A hand-over refuses a candidate that is not yet back in the queue.
+            self.comes_to_run(host, "db same follower")
             self.do("elect", "db", "--hand-over", name)
             self.assertIn("db same leader", self.runs_on(host))
         self.refuses(1, "10.0.1.2 is not campaigning", "elect", "db", "--hand-over", "10.0.1.2")

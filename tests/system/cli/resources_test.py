@@ -27,7 +27,9 @@ class Shortages(TasksRig):
     def set_process_limit(self, process: Process, limit: int) -> None:
         children = pathlib.Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text().split()
         for pid in [process.pid, *children]:
-            subprocess.run([*self.as_user, "prlimit", f"--pid={pid}", f"--nproc={'unlimited' if limit < 0 else limit}:"], check=True)
+            status = subprocess.call([*self.as_user, "prlimit", f"--pid={pid}", f"--nproc={'unlimited' if limit < 0 else limit}:"])
+            # A child that has just done its work may have ended meanwhile.
+            self.assertTrue(status == 0 or not pathlib.Path(f"/proc/{pid}").exists(), f"cannot limit the process {pid}")
 
     def serve(self, port: int, *flags: object, limit: str = "--core=0") -> Process:
         self.endpoints = f"127.0.0.1:{port}"

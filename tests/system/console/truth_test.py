@@ -164,6 +164,8 @@ class Rollouts(StatusRig):
 
     def test_a_crashed_instance_that_blocks_a_rollout_is_named(self) -> None:
         instances = [self.register(name, "--ttl", 2 if name == "c" else 60) for name in "abc"]
+        # An instance can be reported as lost only after it has written this record, which follows its registration.
+        self.until("its presence record", lambda: "size=3" in self.output("get", "--prefix", "+svc/web/+seen:c"))
         instances[2].kill()
         self.until("its end", lambda: "c:80" not in self.output("discover", "web"))
         self.do("rollout", "start", "os", "--version", 1, "--fleet", 3, "--keep-up", "web=2")

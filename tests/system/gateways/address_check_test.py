@@ -62,10 +62,11 @@ class AddressCheck(Rig):
         self.comes_to("starting")
 
     def test_an_address_that_falls_silent_is_down(self) -> None:
-        self.enterContext(socket.create_server(self.address, backlog=0))
+        server = self.enterContext(socket.create_server(self.address))
         self.register("--check-timeout", "200ms")
         self.comes_to("up")
-        # On a loaded machine, a check may have filled the backlog already.
+        # A check that is held up leaves a connection in the backlog. So the backlog shrinks only now, and may be full already.
+        server.listen(0)
         filler = self.enterContext(socket.socket())
         filler.setblocking(False)
         filler.connect_ex(self.address)

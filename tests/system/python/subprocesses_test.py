@@ -107,6 +107,8 @@ class Losses(SubprocessRig):
                 holder = self.holder("among_others", method, names=("own", "process", *spared))
                 c.break_lock("q", c.locks("q")[0].fence)
                 self.await_file("cleanup.pid")
+                # The program learns of the loss before its subprocesses get their signal.
+                self.until("their end", lambda: not self.running(["own", "process"]))
                 self.assertEqual(self.running(["own", "process", *spared, "cleanup"]), [*spared, "cleanup"])
                 self.end([*spared, "cleanup"])
                 self.finish(holder)
