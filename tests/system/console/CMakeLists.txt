@@ -1,6 +1,7 @@
 # `conclave status` and the console on real processes, the pages in Chromium.
 conclave_python_test(console_command processes command_test.Command command_test.WithCertificate)
-conclave_python_test(console_truth processes truth_test.Roles truth_test.Namespaces truth_test.Rollouts truth_test.Clusters)
+conclave_python_test(console_truth processes truth_test.Roles truth_test.Namespaces truth_test.Rollouts truth_test.Clusters
+  truth_test.TwoSingleServers)
 conclave_python_test(console_pages processes pages_test.Pages)
 conclave_python_test(console_states processes states_test.States)
 conclave_python_test(console_silences processes silence_test.Silences silence_test.SilencesInBrowser)
