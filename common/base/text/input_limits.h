@@ -9,7 +9,7 @@
 #include "conclave/base/result.h"
 
 // How much the programs read, so that a wrong file is refused before it exhausts the memory.
-// docs/command-line.md states these limits.
+// tools/cli/README.md states these limits.
 namespace conclave {
 
 inline constexpr std::size_t kInputBytesMax = std::size_t{64} << 20;

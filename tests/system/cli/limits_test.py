@@ -1,4 +1,4 @@
-"""An input beyond the limits of docs/command-line.md gets a short refusal, and one within them is read."""
+"""An input beyond the limits of tools/cli/README.md gets a short refusal, and one within them is read."""
 import os
 import subprocess
 

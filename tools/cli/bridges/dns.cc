@@ -92,7 +92,7 @@ constexpr std::string_view kDnsDetails =
     "In a name, each character other than a letter or digit becomes \"-\", as in "
     "10-0-0-7-8080.web.conclave.internal. A query for my_app works as well as one for my-app. If "
     "two services such as my-app and my_app get the same name, a query finds the service that is "
-    "spelled exactly as in the query. If neither is, it finds the service that sorts first. An "
+    "spelled exactly as in the query. If neither is, it finds the service that came first. An "
     "instance whose address is a host name has a CNAME. A service has a CNAME only if all its "
     "instances do.\n"
     "\n"

@@ -401,6 +401,7 @@ constexpr std::string_view kOverallStatusDetails =
     "  - a host of a rollout that has stopped asking\n"
     "  - a queue with failed tasks, or with waiting tasks and no worker\n"
     "  - a service in which no instance can take requests\n"
+    "  - an instance that has vanished without draining\n"
     "  - an instance or a candidate that a rollout has left drained\n"
     "\n"
     "A state that an operator asked for, such as a paused rollout, is only a note. So is a member "
@@ -410,7 +411,7 @@ constexpr std::string_view kOverallStatusDetails =
     "note names the other namespaces that are in use, whose problems "
     "do not count.\n"
     "\n"
-    "An election without candidates has no keys, and neither has a service without instances. "
+    "An election without candidates is not listed, and neither is a service without instances. "
     "If one disappeared recently, status shows a note, because you may have shut it down on "
     "purpose. To make its absence a problem, name it in --expect-elections or "
     "--expect-services.";

@@ -202,7 +202,7 @@ constexpr Flag kTasksWorkFlags[] = {
      {.letter = 'I', .help = "replace this text in the arguments of COMMAND by the task's id"}},
     {kTaskLimitFlag,
      {.help = "how many tasks may run at once, on all workers together; it is stored only if the "
-              "queue has no limit yet"}},
+              "queue has no limit yet, and is refused if another worker has stored a higher one"}},
     {kUntilEmptyFlag,
      {.help = "exit once no task waits or runs: with status 119 if the queue has failed tasks, "
               "with 1 if there is no such queue, and otherwise with 0"}},
