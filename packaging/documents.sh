@@ -22,7 +22,8 @@ take() {
     done < <(grep -oP '\]\(\K[^)#: ]+(?=[)#])' "$1" | sort -u)
   fi
 }
-take README.md
+# The manual tells its reader to copy files from these folders, whether or not it links to them.
+for path in README.md packaging/{gateways,monitoring,systemd/examples}; do take "$path"; done
 
 # The licences of the linked libraries: each is found by the package that owns one of its headers.
 headers=(absl/base/config.h ares.h boost/version.hpp google/protobuf/message.h grpc/grpc.h

@@ -147,7 +147,8 @@ class Files(Rig):
             self.skipTest("the licences come from Debian's packages")
         self.run_tool(PACKAGING / "documents.sh", ".")
         self.assertFalse({"conclave", "conclaved"} & {path.name for path in self.folder.iterdir()}, "the tarball has the programs there")
-        self.assertEqual(self.run_tool("diff", "-r", PACKAGING.parent / "docs", "docs"), "")
+        for folder in ("docs", "packaging/gateways", "packaging/monitoring", "packaging/systemd/examples"):
+            self.assertEqual(self.run_tool("diff", "-r", PACKAGING.parent / folder, folder), "")
         for page in self.folder.rglob("*.md"):
             for link in re.findall(r"\]\(([^)#:\s]+)[)#]", page.read_text()):
                 self.assertTrue((page.parent / link).exists(), f"{page}: {link}")
