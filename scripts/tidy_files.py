@@ -15,7 +15,8 @@ import subprocess
 import sys
 import tempfile
 
-ROOT = pathlib.Path(__file__).resolve().parents[1]
+from tidy_cache import ROOT, Command, TidyCache
+
 # By itself, clang would read the standard library of Debian's GCC, which is too old.
 GCC = pathlib.Path(subprocess.check_output(["g++", "-print-libgcc-file-name"], text=True)).parent
 # Version 22 passes over the system's headers, and takes a third of 14's time. The compiler's own warnings are gcc's
@@ -28,8 +29,6 @@ TIDY = ["clang-tidy-22", "--quiet", f"--config-file={ROOT}/.clang-tidy", "--head
      # Asio 1.74 does not know that today's clang has the standard's coroutines.
      "-DBOOST_ASIO_HAS_CO_AWAIT", "-DBOOST_ASIO_HAS_STD_COROUTINE"]]
 SOURCES_OF_UNIT = 20
-
-Command = dict[str, str]  # an entry of compile_commands.json
 
 
 def included_by(path: pathlib.Path, build: pathlib.Path) -> list[pathlib.Path]:
@@ -117,6 +116,7 @@ def main() -> int:
     files = [pathlib.Path(name).resolve() for name in sys.argv[3:]]
     only = json.dumps([{"name": name} for path in files for name in spellings(path, build)], ensure_ascii=False)
     units, commands = plan(files, build)
+    cache = TidyCache(TIDY, files)
 
     def passes(unit: Unit) -> bool:
         with tempfile.TemporaryDirectory() as scratch:
@@ -127,20 +127,25 @@ def main() -> int:
                     source = pathlib.Path(scratch, "UnifiedSource.cc")
                     source.write_text("".join(f'#include "{each}"\n' for each in unit.sources))
                 known = [command_for(source, unit.command)]
+            mark = cache.mark([command for command in known if command["file"] == str(source)])
+            if mark and mark.exists():
+                return True
             pathlib.Path(scratch, "compile_commands.json").write_text(json.dumps(known))
             # In a file, since one word of a command line may have only 128 KiB.
             options = pathlib.Path(scratch, "options")
             options.write_text(shlex.quote(f"--line-filter={only}"))
             run = subprocess.run([*TIDY, "-p", scratch, f"@{options}", str(source)],
                                  capture_output=True, text=True, check=False)
-        if run.returncode == 0:
-            return True
+        is_clean = run.returncode == 0
         errors = [line for line in run.stdout.splitlines() if "[clang-diagnostic-error]" in line]
         if unit.parts and errors:
             print(f"lint: {len(unit.parts)} batches are checked one by one, after: {errors[0]}", flush=True)
-            return all([passes(part) for part in unit.parts])
-        print(run.stdout + run.stderr, end="", flush=True)
-        return False
+            is_clean = all([passes(part) for part in unit.parts])
+        elif not is_clean:
+            print(run.stdout + run.stderr, end="", flush=True)
+        if is_clean and mark:
+            mark.touch()
+        return is_clean
 
     with concurrent.futures.ThreadPoolExecutor(int(sys.argv[2])) as pool:
         passed = list(pool.map(passes, units))

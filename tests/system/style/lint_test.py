@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """The checks of style overlook no new file. They run in a small tree, with stand-ins for the linters."""
+import json
 import os
 import pathlib
 import re
@@ -17,7 +18,7 @@ LINTER = '#!/bin/sh\nfor f; do case $f in -*) ;; *) grep -q finding "$f"; [ $? =
 class NewFiles(unittest.TestCase):
     def setUp(self) -> None:
         self.tree = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.environment = {"PATH": f"{self.tree}/build:{os.environ['PATH']}"}
+        self.environment = {"PATH": f"{self.tree}/build:{os.environ['PATH']}", "XDG_CACHE_HOME": f"{self.tree}/build"}
         for name in ["shellcheck", "python-lint/bin/pyflakes"]:
             self.write(f"build/{name}", LINTER)
         for name in ["cmake", "ninja"]:
@@ -70,11 +71,38 @@ class NewFiles(unittest.TestCase):
     def test_a_folder_is_not_passed_unread(self) -> None:
         self.assertFalse(self.lint_passes("scripts"))
 
+    def prepare_tidy(self, script: str, commands: list[dict[str, str]]) -> None:
+        for name in ["scripts/tidy_files.py", "scripts/tidy_cache.py", ".clang-tidy"]:
+            shutil.copy(ROOT / name, self.tree / name)
+        self.write("build/clang-tidy-22", f'#!/bin/sh\n[ "$1" != --version ] || exit 0\n{script}\n')
+        self.write("build/compile_commands.json", json.dumps(commands))
+        (self.tree / "build/include/conclave").mkdir(parents=True, exist_ok=True)
+
+    def test_clang_tidy_runs_again_unless_the_same_input_has_passed(self) -> None:
+        def prepare(flags: str) -> None:
+            source = f"{self.tree.resolve()}/a.cc"
+            self.prepare_tidy("touch ran; ! grep -q finding a.h",
+                              [{"directory": str(self.tree), "file": source, "command": f"g++ {flags} -o a.o -c {source}"}])
+
+        def outcome(*files: str) -> str:
+            (self.tree / "ran").unlink(missing_ok=True)
+            run = self.call(sys.executable, "scripts/tidy_files.py", "build", "1", "a.cc", *files)
+            self.assertEqual(run.stderr, "")
+            return "failed" if run.returncode else "passed" if (self.tree / "ran").exists() else "remembered"
+
+        self.write("a.cc", '#include "a.h"\n')
+        self.write("a.h", "")
+        prepare("")
+        self.assertEqual([outcome(), outcome(), outcome("a.h")], ["passed", "remembered", "passed"])
+        for change in [lambda: prepare("-DA"), lambda: self.write(".clang-tidy", ""), lambda: self.write("a.h", "// a\n"),
+                       lambda: self.write("a.cc", '#include "a.h"\n\n')]:
+            change()
+            self.assertEqual([outcome(), outcome()], ["passed", "remembered"])
+        self.write("a.h", "// finding\n")
+        self.assertEqual([outcome(), outcome()], ["failed", "failed"])
+
     def test_clang_tidy_takes_any_number_of_files(self) -> None:
-        shutil.copy(ROOT / "scripts/tidy_files.py", self.tree / "scripts")
-        self.write("build/clang-tidy-22", "#!/bin/sh\n")
-        self.write("build/compile_commands.json", "[]")
-        (self.tree / "build/include/conclave").mkdir(parents=True)
+        self.prepare_tidy("", [])
         headers = [f"{'a' * 200}/{'b' * 200}/{'c' * 200}/{number}.h" for number in range(220)]
         for name in headers:
             self.write(name, "")
