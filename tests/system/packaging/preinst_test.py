@@ -44,6 +44,12 @@ class Upgrade(unittest.TestCase):
                 for choice in "true", "false":
                     self.assertEqual(self.refusal("conclave", "upgrade", "0.11.0-1", settings=f"{settings}\nCONCLAVE_TRUST_NETWORK={choice}"), "")
 
+    def test_one_refusal_names_every_port_that_would_close(self) -> None:
+        names = "CATALOG_OPTIONS", "XDS_OPTIONS", "FLEETLOCK_OPTIONS", "CONSOLE_OPTIONS"
+        said = self.refusal("conclave", "upgrade", "0.11.0-1", settings="".join(f"{name}=--listen :1\n" for name in names))
+        for name in names:
+            self.assertIn(f"add --trust-network to {name}", said)
+
     def test_a_port_that_stays_as_it_is_needs_none(self) -> None:
         for settings in ("CATALOG_OPTIONS=--listen 127.0.0.1:8500", "XDS_OPTIONS=--listen-metrics :18001", "DNS_OPTIONS=--listen :53",
                          "#CATALOG_OPTIONS=--listen :8500", "FLEETLOCK_OPTIONS=--listen :3333 --trusted-ca-file ca.pem",
