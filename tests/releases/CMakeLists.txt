@@ -24,6 +24,12 @@ set(last_release ${PROJECT_BINARY_DIR}/releases/${CONCLAVE_LAST_VERSION})
 add_test(NAME release_build COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh ${CONCLAVE_LAST_COMMIT} ${last_release})
 set_tests_properties(release_build PROPERTIES FIXTURES_SETUP release TIMEOUT 3600 RUN_SERIAL ON LABELS long)
 
+if(NOT CONCLAVE_SANITIZE)
+  add_test(NAME packaging_upgrade
+           COMMAND ${PROJECT_SOURCE_DIR}/tests/system/packaging/upgrade.sh ${PROJECT_BINARY_DIR} ${CONCLAVE_LAST_COMMIT} ${last_release})
+  set_tests_properties(packaging_upgrade PROPERTIES FIXTURES_REQUIRED release LABELS long TIMEOUT 1800 SKIP_RETURN_CODE 77)
+endif()
+
 conclave_test(release_upgrade_test SOURCES upgrade_test.cc LINKS conclave_faults_support conclave_shards
   LABELS long TIMEOUT 1800)
 target_compile_definitions(release_upgrade_test PRIVATE CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}"

@@ -7,6 +7,7 @@ tree=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../../..")
 image=$build/tests/system/packaging/work/machines
 
 # The image has our packages in /opt/conclave, and all that they need. Only its making reaches Debian's mirror.
+# A test that needs more defines the function add_to_image before it reads this file.
 make_image() {
   "$tree/scripts/fresh_debian.sh" "$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)" "$image" systemd,systemd-sysv,dbus,iproute2,sudo
   rm -rf "$image/opt/conclave"
@@ -19,6 +20,7 @@ make_image() {
     apt-get install -qq --no-install-recommends --download-only nginx needrestart unattended-upgrades &&
     apt-get install -qq --download-only nginx procps haproxy socat caddy redis-server &&
     dpkg --purge conclave conclaved && rm -f postgresql-*.deb && apt-get download "postgresql-$(ls /usr/lib/postgresql)"' > /dev/null
+  if declare -F add_to_image > /dev/null; then add_to_image; fi
   rm "$image/usr/sbin/policy-rc.d"
   : > "$image/etc/machine-id"
 }
@@ -89,9 +91,10 @@ power_off() {
   wait "$(< "/run/$1/nspawn")" || true
 }
 
-# example PAGE WORDS
+# example PAGE WORDS: the variable docs can name another manual than today's.
 example() {
-  (cd "$tree" && python3 -Bc 'import pathlib, sys, tests.chaos.manual as m; print(m.Manual(pathlib.Path("docs")).block(*sys.argv[1:]))' "$@")
+  (cd "$tree" && python3 -Bc 'import pathlib, sys, tests.chaos.manual as m; print(m.Manual(pathlib.Path(sys.argv[1])).block(*sys.argv[2:]))' \
+    "${docs:-docs}" "$@")
 }
 
 # These two are for a site whose workstation is the machine 100.
