@@ -41,8 +41,9 @@ class Upgrade(unittest.TestCase):
             with self.subTest(settings):
                 self.assertIn("add --trust-network to", self.refusal("conclave", "upgrade", "0.11.0-1", settings=settings))
                 self.assertEqual(self.refusal("conclave", "upgrade", "0.12.0-1", settings=settings), "")
-                for choice in "true", "false":
-                    self.assertEqual(self.refusal("conclave", "upgrade", "0.11.0-1", settings=f"{settings}\nCONCLAVE_TRUST_NETWORK={choice}"), "")
+                for choice, is_refused in ("true", False), ("1", False), ("false", True):
+                    said = self.refusal("conclave", "upgrade", "0.11.0-1", settings=f"{settings}\nCONCLAVE_TRUST_NETWORK={choice}")
+                    self.assertEqual(bool(said), is_refused)
 
     def test_one_refusal_names_every_port_that_would_close(self) -> None:
         names = "CATALOG_OPTIONS", "XDS_OPTIONS", "FLEETLOCK_OPTIONS", "CONSOLE_OPTIONS"
@@ -52,6 +53,7 @@ class Upgrade(unittest.TestCase):
 
     def test_a_port_that_stays_as_it_is_needs_none(self) -> None:
         for settings in ("CATALOG_OPTIONS=--listen 127.0.0.1:8500", "XDS_OPTIONS=--listen-metrics :18001", "DNS_OPTIONS=--listen :53",
+                         "CATALOG_OPTIONS=--listen :8500 --trust-network=false",
                          "#CATALOG_OPTIONS=--listen :8500", "FLEETLOCK_OPTIONS=--listen :3333 --trusted-ca-file ca.pem",
                          "CONSOLE_OPTIONS=--listen :2390 --cert-file a --key-file b", "CONSOLE_OPTIONS=--trust-network --listen :2390"):
             self.assertEqual(self.refusal("conclave", "upgrade", "0.11.0-1", settings=settings), "", settings)
