@@ -217,7 +217,7 @@ class HeldLock(Fenced):
         return {"op": "downgrade"}
 
     def _excludes(self, request: Message) -> bool:
-        return not (self.shared and request["shared"])
+        return not (self.shared and request.get("shared"))
 
 
 class Checkpointed(Hold):
@@ -373,7 +373,9 @@ class Contender[H: Hold]:
         self._link = link
         self._stop = stop
         self._subject = subject
-        self._queues = frozenset([subject] if request["op"] != "take" else [])
+        # An election waits in the same queue as the lock of its name.
+        queue = f"the lock {request['name']}" if request["op"] == "campaign" else subject
+        self._queues = frozenset([queue] if request["op"] != "take" else [])
         self._request = {
             **request,
             "timeout_ms": milliseconds("timeout", timeout),

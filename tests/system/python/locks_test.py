@@ -135,6 +135,13 @@ class Locks(PythonRig):
         for names in [], ["a", ""], ["a", "+b"], ["a", 7], map(str, range(33)):
             self.assertRaises(conclave.InvalidArgument, self.c.lock_all(names).acquire)
 
+    def test_a_lock_and_an_election_of_one_name_do_not_wait_for_each_other(self) -> None:
+        campaign = self.c.election("a").campaign("me")
+        for lock in self.c.lock("a"), self.c.lock("a", shared=True), self.c.lock_all(["a", "b"]):
+            for outer, inner in (lock, campaign), (campaign, lock):
+                with outer:
+                    self.assertRaisesRegex(conclave.InvalidArgument, "outer `with`", inner.acquire)
+
     def test_a_function_names_the_lock_of_each_call(self) -> None:
         def held(*_: object, **__: object) -> list[str]:
             return [entry.name for entry in self.c.locks()]
