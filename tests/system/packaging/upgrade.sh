@@ -26,7 +26,8 @@ refuses() { ! apt_get "$1" "$2" > /dev/null && grep -- "$3" /run/apt; }
 has_version() { [ "$(on "$1" "dpkg-query -Wf '\${Version} \${db:Status-Status}\n' $2" | uniq)" = "$3 installed" ]; }
 processes() { on "$1" "systemctl is-active $2 | uniq | xargs test active =; systemctl show -p Id,MainPID,InvocationID $2"; }
 runs_installed_program() { on "$1" "for unit in $2; do [[ \$(readlink /proc/\$(systemctl show -P MainPID \$unit)/exe) =~ /conclaved?$ ]]; done"; }
-settings() { on "$1" 'find /etc/default/conclave* /etc/conclave -type f | sort | xargs sha256sum; find /etc/systemd/system -type l | sort'; }
+# After a refusal, dpkg keeps the other package's new file beside the one in use.
+settings() { on "$1" 'find /etc/default/conclave* /etc/conclave -type f ! -name "*.dpkg-new" | sort | xargs sha256sum; find /etc/systemd/system -type l | sort'; }
 is_whole() { [ "$(conclave discover db-replica -w addr | wc -l)" = 2 ] && conclave status --expect-elections db && conclave discover web | grep :80; }
 
 serves_others() {
