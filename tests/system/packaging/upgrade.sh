@@ -156,7 +156,8 @@ primary=$(conclave discover db -w addr | sed 's/.*\.\(.*\):.*/\1/')
 database=$(on "$primary" 'head -n 1 /var/lib/postgresql/*/main/postmaster.pid')
 conclave elect db --pause
 for machine in 1 2 3; do on $machine 'systemctl restart conclave-elect@db'; done
-conclave elect db --resume
+# systemctl returns before the candidates have reached the cluster.
+eventually conclave elect db --resume
 on 1 "systemctl restart ${others#conclave-elect@db }"
 conclave tasks add videos clip
 conclave put config/farewell bye
