@@ -25,7 +25,11 @@ apt_get() { on "$1" "apt-get -y -q --no-install-recommends -o Dpkg::Use-Pty=0 $2
 refuses() { ! apt_get "$1" "$2" > /dev/null && grep -- "$3" /run/apt; }
 has_version() { [ "$(on "$1" "dpkg-query -Wf '\${Version} \${db:Status-Status}\n' $2" | uniq)" = "$3 installed" ]; }
 processes() { on "$1" "systemctl is-active $2 | uniq | xargs test active =; systemctl show -p Id,MainPID,InvocationID $2"; }
-runs_installed_program() { on "$1" "for unit in $2; do [[ \$(readlink /proc/\$(systemctl show -P MainPID \$unit)/exe) =~ /conclaved?$ ]]; done"; }
+runs_installed_program() {
+  on "$1" "for unit in $2; do
+    [[ \$(readlink /proc/\$(systemctl show -P MainPID \$unit)/exe) =~ /conclaved?$ ]] || { systemctl status \$unit; exit 1; }
+  done"
+}
 # After a refusal, dpkg keeps the other package's new file beside the one in use.
 settings() { on "$1" 'find /etc/default/conclave* /etc/conclave -type f ! -name "*.dpkg-new" | sort | xargs sha256sum; find /etc/systemd/system -type l | sort'; }
 is_whole() { [ "$(conclave discover db-replica -w addr | wc -l)" = 2 ] && conclave status --expect-elections db && conclave discover web | grep :80; }
