@@ -98,7 +98,7 @@ on 1 "sed 's/^#Supp/Supp/; s/%H/10.0.0.1/' /usr/share/doc/conclave/examples/web-
   echo CONCLAVE_QUOTA_BACKEND_BYTES=1000000000 >> /etc/default/conclaved
   systemctl start nginx
   systemctl enable -q --now $adapters ${others% holder} conclave-backup.timer
-  systemd-run -q --unit holder conclave lock deploy -- sh -c 'touch /opt/held; exec sleep infinity'"
+  systemd-run -q --unit holder conclave lock deploy -- sh -c 'touch /opt/held && exec sleep infinity'"
 eventually on 1 'ls held copy/greeting /etc/nginx/conf.d/upstreams.conf /var/backups/conclave/*.db'
 eventually serves_others
 eventually is_whole
