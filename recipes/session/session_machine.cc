@@ -108,8 +108,9 @@ void SessionMachine::on_grant(Instant now, const Result<Grant>& answer) {
   awaits_grant_ = false;
   if (answer) {
     granted_ = true;
-    acknowledge(now, answer->sent_at, answer->ttl);
-    return;
+    // An outage may have used up most of the TTL, and the first hold would then be lost at once.
+    if (now >= answer->sent_at + answer->ttl / 3) return send_renew(now);
+    return acknowledge(now, answer->sent_at, answer->ttl);
   }
   const Error& error = answer.error();
   if (machine::is_lease_taken(error)) {

@@ -35,7 +35,8 @@ class Dispatcher(Rig):
             self.do("put", job, "")
 
         self.until("the death of a busy worker", lambda: self.kill_in_mid_job(processes))
-        [(leader, _, _)] = self.events("leads")
+        (leader, _, _), *later_terms = self.events("leads")
+        self.assertEqual(later_terms, [], self.recent())
         self.kill(leader, processes[leader])
         for job in JOBS[8:]:
             self.do("put", job, "")
