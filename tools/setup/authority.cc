@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <ctime>
+#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -31,6 +32,15 @@ constexpr std::time_t kDay_s = std::time_t{24} * 60 * 60;
 constexpr std::int64_t kAuthorityDays = 3650;
 // Certificates are backdated, so that they are valid at once on a host whose clock is behind.
 constexpr std::time_t kBackdating_s = std::time_t{60} * 60;
+
+// Returns `parse(text)`, and remembers it. OpenSSL 3.0 takes half a millisecond for a certificate or
+// a key, and `setup` looks at those of each machine many times.
+template <auto parse>
+const auto& cached(const std::string& text) {
+  thread_local std::map<std::string, decltype(parse(text))> known;
+  const auto found = known.find(text);
+  return (found != known.end() ? found : known.emplace(text, parse(text)).first)->second;
+}
 
 template <class Write>
 std::string written_by(Write write) {
@@ -119,7 +129,7 @@ bool lists_exactly(const std::string& crl, const tls::Chain& certificates) {
 
 std::string certificates_of(const std::string& text) {
   std::string all;
-  for (const auto& one : tls::certificates_in(text)) all += text_of(one.get());
+  for (const auto& one : cached<tls::certificates_in>(text)) all += text_of(one.get());
   return all;
 }
 
@@ -144,9 +154,9 @@ Result<std::string> self_signed_authority(const std::string& key) {
 }
 
 Result<std::string> signing_certificate(const KeyPair& authority) {
-  const auto signing_key = first_private_key(authority.key);
+  const auto& signing_key = cached<first_private_key>(authority.key);
   if (!signing_key) return unreadable_key();
-  const tls::Chain listed = tls::certificates_in(authority.certificate);
+  const tls::Chain& listed = cached<tls::certificates_in>(authority.certificate);
   const auto found = std::ranges::find_if(listed, [&](const auto& one) {
     return X509_check_private_key(one.get(), signing_key.get()) == 1 &&
            X509_check_ca(one.get()) != 0;
@@ -214,14 +224,15 @@ Result<std::string> crl_of(const KeyPair& authority, const std::vector<std::stri
 
 bool is_issued_by(const std::string& authority, const KeyPair& pair, const std::string& name,
                   const std::string& host) {
-  const tls::Chain shown = tls::certificates_in(pair.certificate);
-  const auto key = first_private_key(pair.key);
+  const tls::Chain& shown = cached<tls::certificates_in>(pair.certificate);
+  const auto& key = cached<first_private_key>(pair.key);
+  const tls::Chain& issuers = cached<tls::certificates_in>(authority);
   if (shown.empty() || !key) return false;
   X509* const own = shown.front().get();
   const bool is_sound = X509_check_private_key(own, key.get()) == 1 &&
                         tls::common_name(*own) == name &&
                         (host.empty() || tls::is_for_host(*own, host)) &&
-                        std::ranges::any_of(tls::certificates_in(authority), [&](const auto& one) {
+                        std::ranges::any_of(issuers, [&](const auto& one) {
                           return X509_verify(own, X509_get0_pubkey(one.get())) == 1;
                         });
   ERR_clear_error();
@@ -229,9 +240,10 @@ bool is_issued_by(const std::string& authority, const KeyPair& pair, const std::
 }
 
 bool share_authority(const std::string& one, const std::string& other) {
-  const tls::Chain some = tls::certificates_in(one);
+  const tls::Chain& some = cached<tls::certificates_in>(one);
   const auto is_same = [](const auto& a, const auto& b) { return X509_cmp(a.get(), b.get()) == 0; };
-  return std::ranges::find_first_of(some, tls::certificates_in(other), is_same) != some.end();
+  return std::ranges::find_first_of(some, cached<tls::certificates_in>(other), is_same) !=
+         some.end();
 }
 
 std::string installed_client(const std::string& ca_path, const std::string& certificate_path) {

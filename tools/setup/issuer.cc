@@ -124,6 +124,7 @@ Result<void> Issuer::read_record() {
 }
 
 void Issuer::remember(const std::string& machine, const std::string& certificate) {
+  if (std::ranges::contains(record, certificate, &IssuedCertificate::text)) return;
   const std::optional<tls::CertificateFacts> facts = tls::facts_in(certificate);
   if (!facts) return;
   const auto is_same = [&](const IssuedCertificate& one) {
