@@ -26,6 +26,10 @@ def _has_ended(owner: Any) -> bool:
     return bool(owner.done()) if hasattr(owner, "get_coro") else owner not in threading.enumerate()
 
 
+def lock_queue(name: object) -> str:
+    return f"the lock {name}"
+
+
 class Hold(Transactions):
     """A lock, a permit, a leadership, a task or a run of this process. Any thread may use it."""
 
@@ -374,7 +378,7 @@ class Contender[H: Hold]:
         self._stop = stop
         self._subject = subject
         # An election waits in the same queue as the lock of its name.
-        queue = f"the lock {request['name']}" if request["op"] == "campaign" else subject
+        queue = lock_queue(request["name"]) if request["op"] == "campaign" else subject
         self._queues = frozenset([queue] if request["op"] != "take" else [])
         self._request = {
             **request,

@@ -9,7 +9,7 @@ lazy import inspect
 from ._child import Message, Ticket
 from ._errors import InvalidArgument
 from ._flag import Stop
-from ._holds import Contender, HeldLock, _caller
+from ._holds import Contender, HeldLock, _caller, lock_queue
 from ._keys import Values, commit_request
 
 Names = Iterable[str] | Callable[..., Iterable[str]]
@@ -28,7 +28,7 @@ class Lock(Contender[HeldLock]):
             names = [name] if is_one or isinstance(name, str) else list(name)
             self._request = {**self._request, **({"name": name} if is_one else {"names": names})}
             self._subject = f"the lock{'s' * (len(names) > 1)} {', '.join(map(str, names))}"
-            self._queues = frozenset(f"the lock {each}" for each in names)
+            self._queues = frozenset(map(lock_queue, names))
         return self
 
     def _for_call(self, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Self:
