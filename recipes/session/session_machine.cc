@@ -109,7 +109,7 @@ void SessionMachine::on_grant(Instant now, const Result<Grant>& answer) {
   if (answer) {
     granted_ = true;
     // An outage may have used up most of the TTL, and the first hold would then be lost at once.
-    if (now >= answer->sent_at + answer->ttl / 3) return send_renew(now);
+    if (now >= answer->sent_at + answer->ttl / 2) return send_renew(now);
     return acknowledge(now, answer->sent_at, answer->ttl);
   }
   const Error& error = answer.error();

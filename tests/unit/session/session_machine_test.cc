@@ -212,18 +212,18 @@ TEST_F(SessionMachineTest, OneGrantWaitsForASlowClusterWhileOthersLookForAnother
   EXPECT_EQ(take<SendGrant>()->deadline, kStart + 2350ms);
   machine_.on_grant(kStart + 2s, Grant{machine_.lease() + 1, 10s, kStart});
   EXPECT_FALSE(take<Opened>()) << "that is the answer for an earlier id";
-  machine_.on_grant(kStart + 3s, Grant{machine_.lease(), 10s, kStart});
+  machine_.on_grant(kStart + 4s, Grant{machine_.lease(), 10s, kStart});
   EXPECT_TRUE(take<Opened>());
 }
 
 TEST_F(SessionMachineTest, RenewsALateGrantBeforeItOpens) {
   machine_.open(kStart);
-  machine_.on_grant(kStart + 4s, Grant{machine_.lease(), 10s, kStart});
+  machine_.on_grant(kStart + 4s, Grant{machine_.lease(), 6s, kStart});
   EXPECT_EQ(machine_.phase(), Phase::opening);
   EXPECT_TRUE(take<SendRenew>());
-  machine_.on_renew(kStart + 4005ms, Renewal{kStart + 4s, 10s});
+  machine_.on_renew(kStart + 4005ms, Renewal{kStart + 4s, 6s});
   EXPECT_TRUE(take<Opened>());
-  EXPECT_EQ(machine_.valid_until(), kStart + 13s);
+  EXPECT_EQ(machine_.valid_until(), kStart + 9s);
 }
 
 TEST_F(SessionMachineTest, SomebodyElsesLeaseIsNotTaken) {
