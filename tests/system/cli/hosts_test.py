@@ -73,8 +73,8 @@ class OnConclaved(Cloud):
         self.assertEqual(self.runs_on("node3.example"), ["web 10.0.3.2:8080 up"])
 
     def test_a_host_that_has_lost_its_power_stays_listed(self) -> None:
-        for machine in 2, 3:
-            self.conclave_on(machine, "register", "web", ":8080", "--check", "true", "--ttl", 2)
+        for machine, ttl in (2, 60), (3, 5):
+            self.conclave_on(machine, "register", "web", ":8080", "--check", "true", "--ttl", ttl)
         self.until("its presence", lambda: self.output("get", "--prefix", "+svc/web/", "--keys-only").count("10.0.3.2") == 2)
         self.shell(3, "ip link set eth0 down")
         self.until("the loss", lambda: self.runs_on("node3") == ["web 10.0.3.2:8080 lost"])

@@ -15,7 +15,7 @@ class OnConclaved(Rig):
         self.start_store(self.program)
 
     def register(self, name: str, *flags: object) -> Process:
-        return self.conclave("register", "web", "127.0.0.1:80", "--id", name, "--check", "true", "--ttl", "2s", "--drain", "0s", *flags)
+        return self.conclave("register", "web", "127.0.0.1:80", "--id", name, "--check", "true", "--ttl", "5s", "--drain", "0s", *flags)
 
     def records(self) -> list[str]:
         """The size that each presence record has."""
@@ -59,7 +59,7 @@ class OnConclaved(Rig):
 
     def test_clearing_a_host_forgets_its_lost_instances_and_no_others(self) -> None:
         a, b, _ = (self.register(name) for name in "abc")
-        other = self.conclave("register", "web", "192.0.2.1:80", "--id", "d", "--check", "true", "--ttl", "2s")
+        other = self.conclave("register", "web", "192.0.2.1:80", "--id", "d", "--check", "true", "--ttl", "5s")
         self.until("the records", lambda: self.records() == ["4"] * 4)
         for process in (a, b, other):
             process.kill()

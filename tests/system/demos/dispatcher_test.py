@@ -11,7 +11,6 @@ import unittest.mock
 from rig import BIN, Process, Rig
 
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
-JOBS = [f"jobs/{number}" for number in range(12)]
 
 
 class Dispatcher(Rig):
@@ -31,21 +30,31 @@ class Dispatcher(Rig):
         store.send_signal(signal.SIGCONT)
         self.until("a leader", lambda: self.events("leads"))
         self.until("the workers", lambda: self.output("get", "--prefix", "+svc/workers/", "--keys-only").count("/instance") == 4)
-        for job in JOBS[:8]:
-            self.do("put", job, "")
+        jobs: list[str] = []
 
-        self.until("the death of a busy worker", lambda: self.kill_in_mid_job(processes))
+        def add_jobs(count: int) -> None:
+            for _ in range(count):
+                jobs.append(f"jobs/{len(jobs)}")
+                self.do("put", jobs[-1], "")
+
+        def has_killed_a_worker() -> bool:
+            # On a loaded machine, all jobs may end before this test has caught a worker.
+            if len(self.events("ends")) >= len(jobs):
+                add_jobs(1)
+            return self.kill_in_mid_job(processes)
+
+        add_jobs(8)
+        self.until("the death of a busy worker", has_killed_a_worker)
         (leader, _, _), *later_terms = self.events("leads")
         self.assertEqual(later_terms, [], self.recent())
         self.kill(leader, processes[leader])
-        for job in JOBS[8:]:
-            self.do("put", job, "")
+        add_jobs(4)
         self.until("the end of all jobs", lambda: not self.output("get", "--prefix", "jobs/"))
 
         results = json.loads(self.output("get", "--prefix", "done/", "-w", "json"))["kvs"]
-        self.assertEqual([result["version"] for result in results], [1] * len(JOBS))
-        self.assertEqual({job for _, _, job in self.events("ends")}, set(JOBS))
-        self.assertGreater(len(self.events("begins")), len(JOBS))
+        self.assertEqual([result["version"] for result in results], [1] * len(jobs))
+        self.assertEqual({job for _, _, job in self.events("ends")}, set(jobs))
+        self.assertGreater(len(self.events("begins")), len(jobs))
         self.assertEqual([verb for name, verb, _ in self.events() if roles[name] == "lead"], ["leads", "dies", "leads"])
         self.running()
 

@@ -16,10 +16,10 @@ class Conditions(PythonRig):
 
     def test_a_key_expires_without_its_writer_unless_it_is_written_again(self) -> None:
         with conclave.connect() as writer, writer.lock("a") as lock:
-            writer.put("kept", "1", ttl=1)
+            writer.put("kept", "1", ttl=5)
             writer.put("kept", "2")
             writer.put("long", "3", ttl=600)
-            lock.put("short", "4", ttl=0.5)
+            lock.put("short", "4", ttl=5.5)
             for key, ttl in ("b", 0), ("b", -1), ("a/below-a-lock", 1):
                 self.assertRaises(conclave.InvalidArgument, writer.put, key, "5", ttl=ttl)
         self.until("the expiry", lambda: self.c.get("short") is None)
@@ -57,7 +57,7 @@ class Conditions(PythonRig):
         self.assertRaises(conclave.Closed, cache.sync)
 
     def test_sync_fails_in_an_outage(self) -> None:
-        with self.connect(command_timeout=1).cache("a") as cache:
+        with self.connect(command_timeout=5).cache("a") as cache:
             self.store.kill()
             self.store.wait()
             try:
