@@ -34,7 +34,8 @@ class Render(Rig):
         self.assertEqual((self.out.read_text(), self.access()), ("a=2", (user, group, 0o640)))
 
     def test_the_name_of_a_new_file_is_synced(self) -> None:
-        traced = self.start("/usr/bin/strace", "-f", "-y", "-o", "calls", "-e", "trace=fsync,/rename",
+        # LeakSanitizer does not work in a traced process.
+        traced = self.start("/usr/bin/strace", "-E", "ASAN_OPTIONS=detect_leaks=0", "-f", "-y", "-o", "calls", "-e", "trace=fsync,/rename",
                             BIN / "conclave", "--endpoints", self.endpoints, *self.words)
         self.assertEqual(traced.wait(), 0, self.recent())
         self.assertRegex((self.folder / "calls").read_text(), rf'(?s)/out".*fsync\(\d+<{self.folder.resolve()}>')
