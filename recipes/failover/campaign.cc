@@ -191,6 +191,8 @@ Result<Leadership> Election::stand(std::string value, const StandOptions& option
   }
   const Instant try_by =
       options.only_if_free ? executor.now() + election::kOwnRequestTimeout : Instant::max();
+  // The candidate subtracts from its deadline, which would overflow for the earliest Instant.
+  const Instant deadline = std::max(wait.deadline.value_or(try_by), Instant{});
   using enum election::OnRefusal;
   election::CandidateConfig config{
       .name = name_,
@@ -199,11 +201,11 @@ Result<Leadership> Election::stand(std::string value, const StandOptions& option
       .rank = options.priority,
       .preempts = options.preempt,
       .on_refusal = options.priority != 0 || options.preempt ? end : omit_entry,
-      .first_campaign = {options.only_if_free, wait.deadline.value_or(try_by),
+      .first_campaign = {options.only_if_free, deadline,
                          /*ends_after_restore=*/session_->is_lasting()},
       .fingerprint = own_fingerprint()};
   std::shared_ptr<election::SingleTermCampaign> campaign;
-  const session::SessionWait limits{wait.stop, wait.deadline.value_or(try_by),
+  const session::SessionWait limits{wait.stop, deadline,
                                     session::in_pause_for(options.only_if_free)};
   auto turn = session_->acquire(limits, [&](const std::shared_ptr<session::SessionCore>& core) {
     campaign = std::make_shared<election::SingleTermCampaign>(core, config);

@@ -91,7 +91,7 @@ class ReleaseMachine final : public machine::TxnLoop<void>, public session::Sess
 struct Worker::Take {
   bool leads_group() const { return claim && !config.only_if_free; }
   Instant first_attempt_end() const { return began_at + session::kFirstAttemptTime; }
-  Duration timeout() const { return config.deadline - began_at; }
+  Duration timeout() const { return std::max(config.deadline, began_at) - began_at; }
 
   Core session;
   TakeConfig config;

@@ -126,6 +126,7 @@ TEST_F(TasksOnStore, AnOutageDoesNotCountAsAnAttempt) {
   TaskWorker worker(session, "q", {.retries = 0});
   const Task task = worker.take().value();
   server_.reset();
+  EXPECT_FALSE(worker.take({.deadline = Instant::min()}));
   ASSERT_TRUE(wait_until([&] { return task.lost().stop_requested(); }));
   start();
   EXPECT_EQ(worker.take({.until_empty = true}).value().attempt(), 1);
