@@ -33,8 +33,8 @@ constexpr std::int64_t kAuthorityDays = 3650;
 // Certificates are backdated, so that they are valid at once on a host whose clock is behind.
 constexpr std::time_t kBackdating_s = std::time_t{60} * 60;
 
-// Returns `parse(text)`, and remembers it. OpenSSL 3.0 takes half a millisecond for a certificate or
-// a key, and `setup` looks at those of each machine many times.
+// Returns `parse(text)`, and remembers it. OpenSSL 3.0 takes half a millisecond for a certificate
+// or a key, and `setup` looks at those of each machine many times.
 template <auto parse>
 const auto& cached(const std::string& text) {
   thread_local std::map<std::string, decltype(parse(text))> known;
