@@ -33,6 +33,8 @@ TEST(StopDeathTest, ASignalEndsTheSleepAndOnlyASecondInterruptEndsTheProcess) {
               "");
 }
 
+// ThreadSanitizer runs no signal handler in the forked child of a process with threads.
+#ifndef __SANITIZE_THREAD__
 int signal_that_ends_a_forked_child() {
   listen_with_default_signals();
   if (::fork() == 0) std::_Exit(std::raise(SIGTERM));
@@ -44,6 +46,7 @@ int signal_that_ends_a_forked_child() {
 TEST(StopDeathTest, AForkedChildCanBeTerminated) {
   EXPECT_EXIT(std::_Exit(signal_that_ends_a_forked_child()), testing::ExitedWithCode(SIGTERM), "");
 }
+#endif
 
 TEST(Stop, EitherOfTwoTokensFiresTheThird) {
   for (const bool first : {true, false}) {
